@@ -326,11 +326,8 @@ impl Draft {
         let Some(cycles) = cycles.map(|cycles| coverage.noted("cycles", cycles)) else { return };
         let are_cycles_legal = Entries { ctx, report, coverage }.of_cycles(cycles);
         // A shrunk history is never valid.
-        if are_rules_kept
-            && are_cycles_legal
-            && (coverage.reasons.is_empty() || ctx.history.is_shrunk())
-        {
-            Entries { ctx, report, coverage }.of_specification(shards);
+        if are_cycles_legal && (coverage.reasons.is_empty() || ctx.history.is_shrunk()) {
+            Entries { ctx, report, coverage }.of_specification(shards, are_rules_kept);
         }
     }
 
@@ -404,15 +401,7 @@ impl Draft {
     fn finish(self, subject: &Subject<'_>, model: Model, rules: &Rules) -> Report {
         let Draft { mut report, mut coverage, allowances, outage, .. } = self;
         let Subject { history, around, .. } = subject;
-        if around.is_watch
-            && coverage.reasons.is_empty()
-            && report.ledger.as_ref().is_none_or(|all| all.fates.undetermined > 0)
-        {
-            coverage.reason(
-                "final-read-incomplete",
-                "The final read does not account for every acknowledged record.",
-            );
-        }
+        coverage.of_watch(around, report.ledger.as_ref());
         report.findings.extend(causes::unexamined(&report));
         report.coverage = coverage.coverage.clone();
         if model == Model::Kafka {

@@ -70,3 +70,8 @@ pub(crate) fn offsets(example: &Example) -> impl Iterator<Item = i64> {
 pub(crate) fn values(example: &Example) -> Option<Vec<Scalar>> {
     Vec::deserialize(example.more.get("values")?).ok()
 }
+
+/// How many records a poll passed over before the example's.
+pub(crate) fn skipped(example: &Example) -> Option<u32> {
+    u32::try_from(example.more.get("delta")?.as_i64()?.checked_sub(1)?).ok()
+}

@@ -7,17 +7,26 @@ use perjury_history::History;
 
 /// The whole explanation, as plain text that ends with a newline. `history` must be the one that the report is about.
 pub fn explain(report: &Report, history: &History) -> String {
-    let mut tried = Vec::new();
-    if report.verdict == Verdict::Valid && report.contract.models.is_empty() {
-        let (recording, _) = crate::observations::read(history, &crate::Options::default());
-        let observed = Observed::read(&recording, |_| None);
-        let names = report.analyses.keys().map(String::as_str);
-        let contents =
-            Contents { history: &recording, observed: &observed, config: &report.contract.config };
-        let rule = |name: &str| RULES.iter().find(|rule| rule.entry.name == name);
-        tried.extend(
-            names.filter(|name| rule(name).is_none_or(|rule| (rule.is_exercised)(&contents))),
-        );
-    }
-    perjury_render::explain(report, history, &tried)
+    let is_kept = report.verdict == Verdict::Valid && report.contract.models.is_empty();
+    perjury_render::explain(
+        report,
+        history,
+        &if is_kept { exercised(report, history) } else { Vec::new() },
+    )
+}
+
+/// The analyses of a report that its history could have failed. It is public for Perjury's scorecards alone, and may change.
+#[doc(hidden)]
+pub fn exercised<'r>(report: &'r Report, history: &History) -> Vec<&'r str> {
+    let (recording, _) = crate::observations::read(history, &crate::Options::default());
+    let observed = Observed::read(&recording, |_| None);
+    let contents =
+        Contents { history: &recording, observed: &observed, config: &report.contract.config };
+    let rule = |name: &str| RULES.iter().find(|rule| rule.entry.name == name);
+    report
+        .analyses
+        .keys()
+        .map(String::as_str)
+        .filter(|name| rule(name).is_none_or(|rule| (rule.is_exercised)(&contents)))
+        .collect()
 }

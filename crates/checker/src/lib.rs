@@ -52,8 +52,8 @@
 //! # Layers
 //! The *catalogue* of `perjury_report` names and explains the anomalies. *Observations* are what a history says, as types, and what its recorder
 //! guarantees. *Facts* are what they show, independent of any rule. A *rule* takes facts and
-//! returns the cases of its anomaly. *Causes* are proved from facts and cases. The *judgement* decides which cases the contract prohibits,
-//! and whether the history shows enough. Each layer imports only from earlier ones; `cargo xtask tidy` enforces this.
+//! returns the cases of its anomaly. The *judgement* decides which cases the contract prohibits,
+//! and whether the history shows enough. *Causes* are proved for the judged cases. Each layer imports only from earlier ones; `cargo xtask tidy` enforces this.
 //!
 //! # Other crates
 //! [`check`] hands histories that are not Kafka's to `perjury_general`, and those of applications to `perjury_effects`.
@@ -97,7 +97,7 @@ pub use check::{check, check_within, damaged_records};
 pub use deprecated::shards::{Exchange, ExchangeError, check_shard};
 #[expect(deprecated, reason = "the paths of earlier releases")]
 pub use deprecated::{elle, linear, linearizable, render, slices};
-pub use explain::explain;
+pub use explain::{exercised, explain};
 pub use facts::dependencies::{KafkaOptions, find_kafka};
 pub use judged::CheckArguments;
 pub use options::{Budgets, Contract, Model, Options};

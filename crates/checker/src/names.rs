@@ -1,7 +1,6 @@
 //! The names by which reports refer to anomalies, causes and states, for code that compares them.
 
-use crate::catalogue::{availability, durability, groups, log, order, transactions};
-use perjury_report::catalogue::share;
+use crate::catalogue::{availability, brokers, durability, groups, log, order, transactions};
 
 pub(crate) const COMMIT_REGRESSION: &str = groups::COMMIT_REGRESSION.name;
 pub(crate) const CORRUPT_RECORD: &str = log::CORRUPT_RECORD.name;
@@ -12,11 +11,9 @@ pub(crate) const EARLY_READ: &str = log::EARLY_READ.name;
 pub(crate) const EXACTLY_ONCE_VIOLATION: &str = transactions::EXACTLY_ONCE_VIOLATION.name;
 pub(crate) const G1A: &str = transactions::G1A.name;
 pub(crate) const HANGING_TRANSACTION: &str = transactions::HANGING_TRANSACTION.name;
-pub(crate) const INCONSISTENT_OFFSETS: &str = log::INCONSISTENT_OFFSETS.name;
 pub(crate) const INT_NONMONOTONIC_POLL: &str = order::INT_NONMONOTONIC_POLL.name;
 pub(crate) const INT_NONMONOTONIC_SEND: &str = order::INT_NONMONOTONIC_SEND.name;
 pub(crate) const INT_POLL_SKIP: &str = order::INT_POLL_SKIP.name;
-pub(crate) const LOST_ACKNOWLEDGEMENT: &str = share::LOST_ACKNOWLEDGEMENT.name;
 pub(crate) const LOST_HEAD: &str = durability::LOST_HEAD.name;
 pub(crate) const LOST_LAST_VALUE: &str = durability::LOST_LAST_VALUE.name;
 pub(crate) const LOST_TAIL: &str = durability::LOST_TAIL.name;
@@ -57,9 +54,9 @@ pub(crate) const READ_ABSENT: &str = "absent";
 /// A final read that reached its targets.
 pub(crate) const READ_COMPLETED: &str = "completed";
 
-/// Whether this anomaly says that a record is lost.
-pub(crate) fn is_loss(anomaly: &str) -> bool {
-    matches!(anomaly, LOST_WRITE | LOST_TAIL | LOST_HEAD | LOST_LAST_VALUE)
+/// Whether this anomaly is about the process of a broker.
+pub(crate) fn is_of_process(anomaly: &str) -> bool {
+    [brokers::BROKER_CRASH.name, brokers::STUCK_BROKER.name].contains(&anomaly)
 }
 
 /// Whether this is a cycle, or a class of cycles, that needs the order of real time.

@@ -4,6 +4,7 @@ use crate::style::counted;
 use crate::{exit, output};
 use perjury_checker::ledger::Fates;
 use perjury_checker::{Report, Verdict};
+use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_run::CHECKS;
 use std::process::ExitCode;
 
@@ -21,16 +22,24 @@ enum Damage {
     Loss,
     /// An acknowledged record is in the log more than once.
     Duplicates,
+    /// A broker logged a panic or an internal exception.
+    Exceptions,
 }
 
 impl FailOn {
     /// The exit code for a report that would otherwise end with this verdict.
     pub(crate) fn code(&self, verdict: Verdict, report: &Report) -> ExitCode {
-        self.code_of(verdict, report.ledger.as_ref().map(|ledger| ledger.fates))
+        let exceptions = report.anomalies.get(BROKER_EXCEPTION.name).map_or(0, |all| all.count);
+        self.code_of(verdict, report.ledger.as_ref().map(|ledger| ledger.fates), exceptions)
     }
 
-    /// The exit code for records with these fates. If they decide it, stderr says why.
-    pub(crate) fn code_of(&self, verdict: Verdict, fates: Option<Fates>) -> ExitCode {
+    /// The exit code for records with these fates, and this many exceptions. If they decide it, stderr says why.
+    pub(crate) fn code_of(
+        &self,
+        verdict: Verdict,
+        fates: Option<Fates>,
+        exceptions: u64,
+    ) -> ExitCode {
         if self.fail_on.is_empty() {
             return exit::of(verdict);
         }
@@ -41,13 +50,14 @@ impl FailOn {
             return exit::of(verdict);
         };
         let found = [
-            (Damage::Loss, "loss", fates.lost, "lost"),
-            (Damage::Duplicates, "duplicates", fates.duplicated, "duplicated"),
+            (Damage::Loss, "loss", fates.lost, ["record", "lost"]),
+            (Damage::Duplicates, "duplicates", fates.duplicated, ["record", "duplicated"]),
+            (Damage::Exceptions, "exceptions", exceptions, ["exception", "logged"]),
         ];
         let (names, counts): (Vec<&str>, Vec<String>) = found
             .into_iter()
             .filter(|(damage, _, n, _)| *n > 0 && self.fail_on.contains(damage))
-            .map(|(_, name, n, how)| (name, format!("{} {how}", counted(n, "record"))))
+            .map(|(_, name, n, [unit, how])| (name, format!("{} {how}", counted(n, unit))))
             .unzip();
         if names.is_empty() {
             return exit::of(verdict);

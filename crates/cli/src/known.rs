@@ -9,7 +9,7 @@ use crate::exit::usage;
 use anyhow::Result;
 use encoding_rs_io::DecodeReaderBytes;
 use perjury_checker::{Judgement, Report, Verdict};
-use perjury_run::{CHECKS, RunPlan};
+use perjury_run::CHECKS;
 use perjury_store::{RunSummary, Subject};
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -35,11 +35,6 @@ pub(crate) fn word(name: &str) -> String {
 
 fn is_separator(c: char) -> bool {
     c.is_whitespace() || matches!(c, ',' | ';' | '"')
-}
-
-/// What a run of this plan tests.
-pub(crate) fn subject_of(plan: &RunPlan) -> Subject {
-    Subject::of(Some(&plan.cluster.driver), &serde_json::json!(plan), None)
 }
 
 /// Which findings are known.
@@ -127,7 +122,8 @@ impl Known {
         broken: &[&str],
         reasons: &[String],
     ) -> Verdict {
-        let names = [&subject.name, &subject.driver].map(|name| cluster_word(name).to_lowercase());
+        let names = [&subject.name, &subject.former_name(), &subject.driver]
+            .map(|name| cluster_word(name).to_lowercase());
         // Files that are checked without a name may be any of those in the list.
         let is_meant = |listed: &String| {
             names.contains(listed)

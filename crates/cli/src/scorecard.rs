@@ -43,6 +43,20 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
     let [card] = cards else {
         let numbers: String =
             (1..=cards.len()).map(|n| format!("{:STANDING$}", format!("({n})"))).collect();
+        for (name, found) in Scorecard::findings_side_by_side(cards) {
+            lines.push(format!("{BOLD}Finding{BOLD:#}  {}", printable(name)));
+            for (number, one) in (1..).zip(found) {
+                let text = format!(
+                    "({number}) {}",
+                    one.map_or_else(|| "Not seen".into(), |one| one.heading())
+                );
+                lines.extend(
+                    wrapped(&text, COLUMNS - LABEL)
+                        .iter()
+                        .map(|line| format!("{:LABEL$}{line}", "")),
+                );
+            }
+        }
         lines.push(format!("{BOLD}{:NAME$}{}{BOLD:#}", "", numbers.trim_end()));
         for (name, rows) in Scorecard::side_by_side(cards) {
             let cells: String = rows
@@ -56,6 +70,8 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
     if card.problem.is_some() {
         return lines.join("\n");
     }
+    lines.extend(findings(card, store));
+    lines.extend((!card.findings.is_empty()).then(String::new));
     for row in &card.rows {
         // With the aimed faults it would not fit on the line; the total has them.
         let effort =
@@ -70,7 +86,6 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
     lines.push(String::new());
     let spent = style::span(Duration::from_millis(card.spent_ms));
     lines.push(format!("{BOLD}Tried{BOLD:#}    {} in {spent}", card.effort));
-    lines.extend(findings(card, store));
     lines.push(format!(
         "{BOLD}Page{BOLD:#}     perjury audit --show {} --store {} -o html > scorecard.html",
         card.id,

@@ -52,6 +52,7 @@ mod shell;
 mod signal;
 mod targets;
 mod tool;
+mod trace;
 mod trigger;
 mod undo_action;
 mod view;

@@ -2,6 +2,7 @@
 
 use crate::events::{EventBus, Observation};
 use crate::node::NodeId;
+use crate::trace::{self, Trace};
 use chrono::{DateTime, SecondsFormat, Utc};
 use parking_lot::Mutex;
 use perjury_history::{ReplicaNote, ReplicaStep};
@@ -28,6 +29,9 @@ const EVENT_WINDOW: Duration = Duration::from_secs(1);
 const REPEAT_AFTER: Duration = Duration::from_secs(10);
 /// How many different warnings are remembered for that.
 const REMEMBERED: usize = 64;
+
+/// A stack trace is complete if no line follows within this time.
+const TRACE_PAUSE: Duration = Duration::from_millis(200);
 
 /// The stream that a line came through.
 #[derive(Clone, Copy, Debug)]
@@ -201,6 +205,7 @@ pub struct LogCapture {
     ring: Arc<LogRing>,
     events: EventBus,
     limiter: Arc<Mutex<Limiter>>,
+    traces: Arc<Mutex<Limiter>>,
 }
 
 impl LogCapture {
@@ -217,6 +222,7 @@ impl LogCapture {
             ring: Arc::default(),
             events,
             limiter,
+            traces: Arc::new(Mutex::new(Limiter::new(Instant::now()))),
         }
     }
 
@@ -272,7 +278,14 @@ impl LogCapture {
         let mut line = Vec::new();
         let mut write_failed = false;
         let secrets = perjury_secrets::Secrets::new();
+        let mut trace = Trace::default();
         loop {
+            // Nothing marks the end of a stack trace, and the next line may be long in coming.
+            if trace.has_frames()
+                && tokio::time::timeout(TRACE_PAUSE, reader.fill_buf()).await.is_err()
+            {
+                self.emit_trace(stream, trace.finish());
+            }
             match read_line(&mut reader, &mut line).await {
                 Ok(true) => {}
                 Ok(false) => break,
@@ -299,7 +312,21 @@ impl LogCapture {
             {
                 tracing::error!(node = %self.node, %error, "cannot write a node's log file");
             }
+            self.emit_trace(stream, trace.push(&text));
             self.keep(stream, text, fact);
+        }
+        self.emit_trace(stream, trace.finish());
+    }
+
+    /// Stack traces have a limit of their own, so that the warnings of a failover do not crowd them out.
+    fn emit_trace(&self, stream: LogStream, trace: Option<String>) {
+        let Some(line) = trace else { return };
+        if self.traces.lock().admit(Instant::now(), &trace::kind(&line)).is_some() {
+            self.announce(Observation::Log {
+                level: "error".into(),
+                stream: stream.as_str().into(),
+                line,
+            });
         }
     }
 
@@ -327,7 +354,8 @@ impl LogCapture {
 
     fn emit(&self, level: &str, stream: LogStream, plain: &str) {
         let line = &plain[..plain.floor_char_boundary(MAX_EVENT_BYTES)];
-        let Some(dropped) = self.limiter.lock().admit(Instant::now(), line) else {
+        let limiter = if line.contains("panicked at") { &self.traces } else { &self.limiter };
+        let Some(dropped) = limiter.lock().admit(Instant::now(), line) else {
             return;
         };
         if dropped > 0 {

@@ -73,6 +73,8 @@ pub struct Bundle {
     pub manifest: Manifest,
     /// The report inside, made from the redacted history.
     pub report: Report,
+    /// The signature of the finding that it is about.
+    pub finding: Option<String>,
     /// The header of the history inside.
     pub header: Header,
     /// A file name that says what it is: `<name>-<time>-<anomaly>.zip`.
@@ -132,6 +134,11 @@ pub fn bundle(
     Ok(Bundle {
         bytes,
         manifest,
+        finding: prepared
+            .focus
+            .as_ref()
+            .and_then(|focus| focus.finding(&prepared.report))
+            .map(|one| one.signature.clone()),
         report: prepared.report,
         header: prepared.history.header,
         file_name,

@@ -8,11 +8,14 @@ use crate::source::{Source, native};
 use crate::{CheckArguments, Outcome};
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_checker::Report;
+use perjury_checker::finding::Finding;
 use perjury_checker::ledger::Fates;
 use perjury_checker::report::Anomaly;
 use perjury_history::{History, jsonl};
 use perjury_privacy::Filter;
 use perjury_render::inert;
+use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
+use perjury_report::harm;
 use perjury_secrets::Secrets;
 use perjury_store::{LogLine, LogQuery, RunDir, RunFinding, read_logs};
 use serde::{Deserialize, Serialize};
@@ -34,7 +37,7 @@ const CONFIGS_MAX: usize = 100;
 /// What a bundle shows, and how.
 #[derive(Debug, Clone, Default)]
 pub struct EvidenceOptions {
-    /// The anomaly to show, by name; `lost-write:2` is its second case. The worst one when absent.
+    /// The finding or the anomaly to show, by name; `lost-write:2` is its second case. The worst one when absent.
     pub anomaly: Option<String>,
     /// What is redacted.
     pub redaction: Redaction,
@@ -146,11 +149,27 @@ pub(crate) fn worst(report: &Report) -> Option<&str> {
     all.filter(|(_, anomaly)| !is_harmless(anomaly)).map(|(name, _)| name).next()
 }
 
-/// The anomaly that is asked for, or the worst one that is there.
+impl Focus {
+    /// The finding of its case.
+    pub(crate) fn finding<'r>(&self, report: &'r Report) -> Option<&'r Finding> {
+        let example = report.anomalies.get(&self.anomaly)?.examples.get(self.example);
+        report.findings.iter().find(|one| {
+            one.is_about(&self.anomaly) && example.is_none_or(|example| harm::belongs(example, one))
+        })
+    }
+}
+
+/// The finding or the anomaly that is asked for, or the worst one that is there.
 fn focus(id: &str, report: &Report, wanted: Option<&str>) -> Result<Option<Focus>, EvidenceError> {
     let Some(wanted) = wanted else {
         return Ok(worst(report).map(|name| Focus { anomaly: name.to_owned(), example: 0 }));
     };
+    if let Some(finding) = report.findings.iter().find(|one| one.signature == wanted) {
+        let mut examples =
+            report.anomalies.get(&finding.anomaly).into_iter().flat_map(|one| &one.examples);
+        let example = examples.position(|one| harm::belongs(one, finding)).unwrap_or(0);
+        return Ok(Some(Focus { anomaly: finding.anomaly.clone(), example }));
+    }
     let (name, example) = match wanted.rsplit_once(':') {
         Some((name, n)) => (name, n.parse::<usize>().ok().and_then(|n| n.checked_sub(1))),
         None => (wanted, Some(0)),
@@ -171,8 +190,7 @@ fn focus(id: &str, report: &Report, wanted: Option<&str>) -> Result<Option<Focus
 
 /// The time from the fault to the last event of the cause of this anomaly, and a little more.
 fn span_of_cause(report: &Report, focus: Option<&Focus>) -> Option<(i64, i64)> {
-    let anomaly = &focus?.anomaly;
-    let chain = &report.findings.iter().find(|finding| finding.is_about(anomaly))?.chain;
+    let chain = &focus?.finding(report)?.chain;
     // What a client read much later is no part of the cause.
     let times = || chain.iter().filter(|link| link.process.is_none()).filter_map(|link| link.time);
     Some((times().min()?.saturating_sub(AROUND_NS), times().max()?.saturating_add(AROUND_NS)))
@@ -309,7 +327,13 @@ fn cleaned(
 /// The report after a redaction, unless that has changed what it concludes.
 fn same_as(before: &Report, after: Report, redaction: &str) -> Result<Report, EvidenceError> {
     let fates = |report: &Report| report.ledger.as_ref().map(|ledger| ledger.fates);
-    if Outcome::of(before) == Outcome::of(&after) && fates(before) == fates(&after) {
+    // A warning about a line in a log goes with that line, and no verdict depends on it.
+    let outcome = |report: &Report| {
+        let mut outcome = Outcome::of(report);
+        outcome.anomalies.remove(BROKER_EXCEPTION.name);
+        outcome
+    };
+    if outcome(before) == outcome(&after) && fates(before) == fates(&after) {
         return Ok(after);
     }
     Err(EvidenceError::VerdictChanged {

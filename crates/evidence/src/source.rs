@@ -114,11 +114,7 @@ impl Source {
     /// What a store knows its findings by.
     pub fn subject(&self) -> Subject {
         let header = &self.history.header;
-        Subject::of(
-            header.cluster["driver"].as_str(),
-            &header.plan,
-            self.dir.as_ref().map(|dir| dir.id().name()),
-        )
+        Subject::of(&serde_json::json!(header), self.dir.as_ref().map(|dir| dir.id().name()))
     }
 
     /// Its name in messages: `<name>/<time>`, or the name of the file.

@@ -217,9 +217,7 @@ pub fn signature(bundle: &Bundle) -> Option<String> {
 /// The bundle's report, with the finding that explains the bundle's anomaly first.
 fn focused(bundle: &Bundle) -> Report {
     let mut report = bundle.report.clone();
-    if let Some(anomaly) = &bundle.manifest.anomaly {
-        report.findings.sort_by_key(|finding| !finding.is_about(anomaly));
-    }
+    report.findings.sort_by_key(|finding| Some(&finding.signature) != bundle.finding.as_ref());
     report
 }
 

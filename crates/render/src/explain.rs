@@ -96,6 +96,18 @@ pub fn explain(report: &Report, history: &History, tried: &[&str]) -> String {
 /// That the cause of these violations is not known, and what would prove it.
 fn not_proved(out: &mut String, report: &Report, broken: Vec<&str>) {
     let open = |name: &str| !report.findings.iter().any(|f| f.cause.is_some() && f.is_about(name));
+    for rest in report.findings.iter().filter(|f| f.cause.is_none() && !open(&f.anomaly)) {
+        let cases = perjury_report::harm::cases(report, rest, &rest.anomaly);
+        let first =
+            cases.as_ref().and_then(|cases| cases.examples.first()).map_or("", |one| &one.sentence);
+        let count = words::counted(rest.count, "case", "cases");
+        out.push('\n');
+        para(
+            out,
+            "",
+            &plain(&format!("Unexplained: no proof reaches {count} of {}. {first}", rest.anomaly)),
+        );
+    }
     let names: Vec<&str> = broken.iter().copied().filter(|name| open(name)).collect();
     if names.is_empty() {
         return;

@@ -2,6 +2,7 @@
 
 use super::{is_harmless, plain};
 use perjury_report::catalogue;
+use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::finding::Finding;
 use perjury_report::phrases::{self, OF_LOSS, proved, qualified};
 use perjury_report::report::{Anomaly, Report, Verdict};
@@ -25,6 +26,7 @@ impl<'r> Subject<'r> {
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
         let matters = |name: &str| {
             report.verdict == Verdict::Invalid
+                || name == BROKER_EXCEPTION.name
                 || fates.lost > 0 && OF_LOSS.contains(&name)
                 || fates.duplicated > 0 && name == "duplicate"
         };
@@ -52,8 +54,12 @@ pub(crate) fn title(report: &Report) -> String {
     if report.is_of_application() {
         return shortened(super::application::title(report).as_ref().unwrap_or(&report.headline));
     }
+    let report = &*perjury_report::harm::first_only(report);
     let subject = Subject::of(report);
     let what = match subject {
+        Some(Subject { name, finding: Some(one), .. }) if name == BROKER_EXCEPTION.name => {
+            Some(one.why.trim_end_matches('.').to_owned())
+        }
         Some(one) if report.verdict == Verdict::Invalid => {
             Some(counted(report, one.name, one.anomaly))
         }

@@ -6,6 +6,7 @@ use super::subject::{Subject, counted, title};
 use super::{Named, application, claims, folded, inert, is_harmless, paragraph};
 use perjury_report::catalogue;
 use perjury_report::finding::{Finding, Link, Step};
+use perjury_report::harm;
 use perjury_report::ledger::Fates;
 use perjury_report::phrases::{self, configuration, counted_cases, follows, place, qualified};
 use perjury_report::report::{Judgement, Report, Verdict};
@@ -57,6 +58,7 @@ pub(crate) fn fit(
     origin: &Origin,
     write: impl Fn(&Block) -> Vec<String>,
 ) -> String {
+    let (whole, report) = (report, &*harm::first_only(report));
     let subject = Subject::of(report);
     let chain = subject.and_then(|subject| subject.finding).map_or(&[][..], |f| &f.chain);
     let decisive = ranks(chain).iter().filter(|rank| **rank < Rank::Other).count().min(LINES_MAX);
@@ -69,7 +71,7 @@ pub(crate) fn fit(
         .chain((0..decisive).rev().map(room(false, false)));
     let mut lines = Vec::new();
     for room in rooms {
-        lines = blocks(report, origin, subject, room).iter().flat_map(&write).collect();
+        lines = blocks(report, whole, origin, subject, room).iter().flat_map(&write).collect();
         if lines.len() <= LINES_MAX {
             break;
         }
@@ -78,20 +80,30 @@ pub(crate) fn fit(
     inert(&(lines.join("\n") + "\n"))
 }
 
+/// `report` is the part of the `whole` that the ticket tells.
 fn blocks(
     report: &Report,
+    whole: &Report,
     origin: &Origin,
     subject: Option<Subject<'_>>,
     room: Room,
 ) -> Vec<Block> {
+    let is_alone = report.findings.len() == whole.findings.len();
     let mut blocks = vec![Block::Title(title(report))];
-    blocks.extend(paragraph(report).map(|answer| Block::Answer(lead(report, subject) + &answer)));
+    blocks.extend(paragraph(report).map(|answer| {
+        let lead = lead(report, subject);
+        Block::Answer(if answer.contains(lead.trim_end()) { answer } else { lead + &answer })
+    }));
     let files: Vec<String> = report.files.iter().map(phrases::file).collect();
     blocks.extend(
         (!files.is_empty())
             .then(|| Block::Point("Files", format!("{}.", words::clauses(&files, NAMED_MAX)))),
     );
-    let fates = report.ledger.as_ref().map(|ledger| ledger.fates).filter(|f| f.acknowledged > 0);
+    let fates = report
+        .ledger
+        .as_ref()
+        .map(|ledger| ledger.fates)
+        .filter(|f| f.acknowledged > 0 && is_alone);
     let records = if report.is_of_application() {
         application::records(report)
     } else {
@@ -105,7 +117,7 @@ fn blocks(
                 proof(finding, room, &mut blocks);
             }
             blocks.extend(
-                apart(report, subject.name).map(|text| Block::Point("Other findings", text)),
+                apart(whole, subject.name).map(|text| Block::Point("Other findings", text)),
             );
         }
         None => blocks.push(Block::Story(report.story.iter().map(|s| s.text.clone()).collect())),
@@ -167,9 +179,13 @@ fn figures(report: &Report, fates: Fates) -> String {
         format!("{} present at the end", words::count(fates.present)),
         format!("{} lost", words::count(fates.lost)),
     ];
-    for (part, n, what) in
-        [(0, fates.duplicated, "duplicated"), (1, fates.lost_after_read, "already consumed")]
-    {
+    let tombstones = harm::Harm::total(report, |harm| harm.deleted_keys_returned);
+    let lost = if tombstones > 0 {
+        (1, tombstones, "tombstones")
+    } else {
+        (1, fates.lost_after_read, "already consumed")
+    };
+    for (part, n, what) in [(0, fates.duplicated, "duplicated"), lost] {
         if n > 0 {
             parts[part].push_str(&format!(" ({} of them {what})", words::count(n)));
         }
@@ -196,8 +212,10 @@ fn told(report: &Report, Subject { name, anomaly, .. }: Subject<'_>, blocks: &mu
     blocks.push(Block::Point(label, anomaly.rule.clone()));
     let mut happened = Vec::from_iter(anomaly.examples.first().map(|e| e.sentence.clone()));
     let all = counted(report, name, anomaly);
-    if let Some(entry) = catalogue::entry(name).filter(|e| all != counted_cases(report, e, 1))
-        && report.contract.name != "invariant"
+    if let Some(entry) = catalogue::entry(name).filter(|e| {
+        all != counted_cases(report, e, 1)
+            && (anomaly.listed() > 1 || phrases::told(report, e).is_some())
+    }) && report.contract.name != "invariant"
         && !report.is_of_application()
     {
         happened.push(format!("In all: {}.", qualified(&all, &place(report, entry, anomaly))));
@@ -210,6 +228,14 @@ fn told(report: &Report, Subject { name, anomaly, .. }: Subject<'_>, blocks: &mu
 
 /// The broken promises that do not follow from this one.
 fn apart(report: &Report, name: &str) -> Option<String> {
+    if let [first, others @ ..] = &report.findings[..]
+        && harm::Harm::of(report, first).is_some()
+        && first.anomaly == name
+    {
+        let broken = others.iter().filter(|one| one.judgement == Judgement::Violation);
+        let all = Vec::from_iter(broken.filter_map(|one| harm::title(report, one)));
+        return (!all.is_empty()).then(|| format!("{}.", words::clauses(&all, NAMED_MAX)));
+    }
     let mut others: Vec<Named<'_>> = folded(report).into_iter().map(|(lead, _)| lead).collect();
     others.retain(|(other, a)| a.violations > 0 && *other != name && !follows(report, name, other));
     listed(report, &others)
@@ -223,6 +249,13 @@ fn listed(report: &Report, anomalies: &[Named<'_>]) -> Option<String> {
 
 /// The cause, and the events that prove it.
 fn proof(finding: &Finding, room: Room, blocks: &mut Vec<Block>) {
+    if finding.anomaly == catalogue::brokers::BROKER_EXCEPTION.name {
+        let trace =
+            finding.chain.iter().filter_map(|link| link.line.as_deref()).flat_map(str::lines);
+        let lines =
+            trace.take(EVENTS_MAX).map(|line| line.trim().chars().take(LOG_CHARS_MAX).collect());
+        return blocks.push(Block::Literally("From the log:", lines.collect()));
+    }
     if finding.cause.is_none() && finding.missing.is_empty() {
         return;
     }

@@ -7,6 +7,7 @@ mod blank;
 pub mod catalogue;
 mod deprecated;
 pub mod finding;
+pub mod harm;
 pub mod ledger;
 pub mod phrases;
 pub mod report;

@@ -2,6 +2,7 @@
 
 use crate::catalogue::brief::brief;
 use crate::catalogue::{self, Clause, Entry};
+use crate::harm::Harm;
 use crate::ledger::{Fates, Ledger, PartitionLedger, Place, Spans, Tone};
 use crate::report::{Anomaly, Example, Judgement, Report, Verdict};
 use crate::words;
@@ -158,10 +159,24 @@ pub enum Told {
 pub fn told<'r>(report: &'r Report, entry: &Entry) -> Option<(Told, &'r Ledger)> {
     let is_worst = |(name, one): (&str, &Anomaly)| name == entry.name && one.violations > 0;
     let ledger = report.ledger.as_ref().filter(|_| report.worst().is_some_and(is_worst))?;
+    // Unexplained findings are told together. One with a cause has only its own records.
+    let has_all = |total: u64, figure: fn(&Harm) -> u64| {
+        let Some(first) = report.findings.first().filter(|first| Harm::of(report, first).is_some())
+        else {
+            return true;
+        };
+        let alike = report.findings.iter().filter(|one| one.cause == first.cause);
+        alike.filter_map(|one| Harm::of(report, one)).map(|harm| figure(&harm)).sum::<u64>()
+            == total
+    };
     if is_about_loss(report, entry.name) {
-        return Some((Told::Lost, ledger));
+        return has_all(ledger.fates.lost, |harm| harm.records_lost)
+            .then_some((Told::Lost, ledger));
     }
-    (entry.name == "duplicate" && ledger.fates.duplicated > 0).then_some((Told::Duplicated, ledger))
+    (entry.name == "duplicate"
+        && ledger.fates.duplicated > 0
+        && has_all(ledger.fates.duplicated, |harm| harm.records_duplicated))
+    .then_some((Told::Duplicated, ledger))
 }
 
 /// "33 acknowledged records lost", in the vocabulary of the history's kind. If the worst violation is a loss or a duplicate, the figure
@@ -170,8 +185,22 @@ pub fn counted(report: &Report, entry: &Entry, anomaly: &Anomaly) -> String {
     match told(report, entry) {
         Some((Told::Lost, ledger)) => lost(&ledger.fates),
         Some((Told::Duplicated, ledger)) => duplicated(&ledger.fates),
-        None => counted_cases(report, entry, anomaly.listed()),
+        None => {
+            let harm = anomaly
+                .examples
+                .first()
+                .and_then(Harm::at)
+                .filter(|harm| harm.cases.get(entry.name) == Some(&anomaly.listed()));
+            harm.and_then(|harm| harmed(report, entry, &harm))
+                .unwrap_or_else(|| counted_cases(report, entry, anomaly.listed()))
+        }
     }
+}
+
+/// The harm of a finding that this anomaly leads, if that says more than its cases.
+pub(crate) fn harmed(report: &Report, entry: &Entry, harm: &Harm) -> Option<String> {
+    harm.phrase(entry.name)
+        .filter(|_| !OF_LOSS.contains(&entry.name) || is_about_loss(report, entry.name))
 }
 
 /// This many cases of an anomaly.
@@ -209,7 +238,7 @@ pub fn broken_clause(report: &Report, entry: &Entry) -> Clause {
             Clause::StableLog
         }
         Clause::StableOffsets | Clause::StableLog
-            if told(report, entry).is_some() && promises_durability(report) =>
+            if is_about_loss(report, entry.name) && promises_durability(report) =>
         {
             Clause::Durability
         }

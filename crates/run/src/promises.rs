@@ -27,11 +27,12 @@ pub enum Promise {
     ExactlyOnce,
     Deletion,
     ShareDelivery,
+    StableBrokers,
 }
 
 impl Promise {
     /// All of them.
-    pub const ALL: [Promise; 14] = [
+    pub const ALL: [Promise; 15] = [
         Promise::Durability,
         Promise::NoDuplicates,
         Promise::Order,
@@ -46,6 +47,7 @@ impl Promise {
         Promise::ExactlyOnce,
         Promise::Deletion,
         Promise::ShareDelivery,
+        Promise::StableBrokers,
     ];
 
     /// Its name, what it means, and the anomaly whose rule says whether a configuration makes it.
@@ -96,6 +98,9 @@ impl Promise {
                 "A share group gets each record until it has settled it, one member at a time.",
                 "undelivered-record",
             ],
+            Promise::StableBrokers => {
+                ["stable brokers", "No broker ends unless it is stopped.", "broker-crash"]
+            }
             Promise::RecoveryTime => [
                 "recovery time",
                 "Writes and reads resume in time after a fault.",
@@ -129,7 +134,8 @@ impl Promise {
             Promise::Durability
             | Promise::NoDuplicates
             | Promise::Order
-            | Promise::RecoveryTime => true,
+            | Promise::RecoveryTime
+            | Promise::StableBrokers => true,
             Promise::AtomicTransactions | Promise::Isolation => workload.is_transactional(),
             Promise::Fencing => workload == Workload::Fencing,
             Promise::GroupOwnership => workload == Workload::Group,
@@ -150,10 +156,17 @@ impl Promise {
         let Some(entry) = catalogue::entry(anomaly) else { return Promise::Durability };
         match (entry.clause, anomaly) {
             // These share their clause with anomalies of durability.
+            (_, "stale-read") if workload == Workload::Compacted => Promise::Compaction,
             (_, "offset-regression" | "stale-read") => Promise::Offsets,
             (_, "early-read") if workload.is_transactional() => Promise::Isolation,
             (Clause::Once, _) => Promise::NoDuplicates,
-            (clause, _) if clause.is_of_positions() => Promise::Order,
+            (
+                Clause::PositionBetweenPolls
+                | Clause::NoSkipBetweenPolls
+                | Clause::PositionWithinPoll
+                | Clause::LogOrder,
+                _,
+            ) => Promise::Order,
             (Clause::SendOrderBetween | Clause::SendOrderWithin | Clause::RealTimeOrder, _) => {
                 Promise::Order
             }
@@ -174,7 +187,25 @@ impl Promise {
             (Clause::LastValue, _) => Promise::Compaction,
             (Clause::AcknowledgedOffset | Clause::TimeLookup, _) => Promise::Offsets,
             (Clause::Budget(_), _) => Promise::RecoveryTime,
-            _ => Promise::Durability,
+            (Clause::BrokerRuns | Clause::BrokerAssertions, _) => Promise::StableBrokers,
+            (
+                Clause::Interleaving
+                | Clause::WriteIsolation
+                | Clause::Serializability
+                | Clause::Linearizability
+                | Clause::ReferenceOnly,
+                _,
+            ) => Promise::Isolation,
+            (Clause::Processing | Clause::Transfer, _) => Promise::ExactlyOnce,
+            (
+                Clause::Durability
+                | Clause::StableOffsets
+                | Clause::StableLog
+                | Clause::EventuallyRead
+                | Clause::Integrity
+                | Clause::Specification,
+                _,
+            ) => Promise::Durability,
         }
     }
 

@@ -2,10 +2,13 @@
 
 use serde_json::Value;
 
+const APPLICATION: &str = "app:";
+const ALLOWED: &str = " (allowed)";
+
 /// A cluster, an application or a named set of files.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Subject {
-    /// Such as `kafka`, `staging`, `broker-1:9092`, `app:billing` or `files:mirror`; empty if nothing names it.
+    /// Such as `kafka`, `kafka+kafka-clients`, `staging`, `broker-1:9092`, `app:billing` or `files:mirror`; empty if nothing names it.
     pub name: String,
     /// The driver of its cluster, if it has one. Releases up to 0.3.0 told findings apart by that alone.
     pub driver: String,
@@ -15,14 +18,17 @@ impl Subject {
     /// What the names of files begin with.
     pub const FILES: &str = "files:";
 
-    /// That of a history with this driver and plan. `kept_as` is the name of its run, if it is in a store.
+    /// That of the history with this header. `kept_as` is the name of its run, if it is in a store.
     #[must_use]
-    pub fn of(driver: Option<&str>, plan: &Value, kept_as: Option<&str>) -> Subject {
-        let driver =
-            driver.and_then(|driver| driver.split(' ').next()).unwrap_or_default().to_owned();
-        let (app, cluster) = (&plan["application"], &plan["cluster"]);
-        let name = if app.is_object() {
-            app["described_as"].as_str().or(plan["name"].as_str()).map(|name| format!("app:{name}"))
+    pub fn of(header: &Value, kept_as: Option<&str>) -> Subject {
+        let driver = header["cluster"]["driver"]
+            .as_str()
+            .and_then(|driver| driver.split(' ').next())
+            .unwrap_or_default()
+            .to_owned();
+        let cluster = &header["plan"]["cluster"];
+        let name = if header["workload"] == "application" {
+            header["name"].as_str().map(|name| format!("{APPLICATION}{name}"))
         } else if driver.is_empty() {
             kept_as.map(|name| format!("{}{name}", Self::FILES))
         } else {
@@ -31,13 +37,35 @@ impl Subject {
                 || cluster["containers"].as_array()?.iter().filter_map(Value::as_str).min();
             cluster["described_as"].as_str().or_else(address).or_else(container).map(str::to_owned)
         };
-        Subject { name: name.unwrap_or_else(|| driver.clone()), driver }
+        let name = name.unwrap_or_else(|| driver.clone());
+        match header["plan"]["client_library"].as_str().and_then(|both| both.rsplit_once(' ')) {
+            Some((library, _)) => Subject { name: format!("{name}+{library}"), driver },
+            None => Subject { name, driver },
+        }
+    }
+
+    /// Its name, whichever client library was used.
+    pub(crate) fn without_client(&self) -> &str {
+        self.name.split('+').next().unwrap_or_default()
+    }
+
+    /// Its name in release 0.4.0, which told neither applications nor client libraries apart.
+    #[must_use]
+    pub fn former_name(&self) -> String {
+        let (name, allowed) =
+            self.name.strip_suffix(ALLOWED).map_or((&*self.name, ""), |name| (name, ALLOWED));
+        let former = if name.starts_with(APPLICATION) {
+            &self.driver
+        } else {
+            name.split('+').next().unwrap_or(name)
+        };
+        format!("{former}{allowed}")
     }
 
     /// The same for damage that its settings allow, which is never the same finding as a violation.
     #[must_use]
     pub fn allowing(self) -> Subject {
-        Subject { name: format!("{} (allowed)", self.name), ..self }
+        Subject { name: format!("{}{ALLOWED}", self.name), ..self }
     }
 }
 
@@ -47,7 +75,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn clusters_applications_and_files_have_their_own_names() {
+    fn clusters_clients_and_files_have_their_own_names() {
         for (driver, plan, name) in [
             (Some("kafka"), json!({"name": "nightly"}), "kafka"),
             (
@@ -56,10 +84,18 @@ mod tests {
                 "staging",
             ),
             (Some("attach"), json!({"cluster": {"bootstrap": "b:1, a:1"}}), "a:1"),
-            (Some("testbed"), json!({"name": "billing", "application": {}}), "app:billing"),
+            (
+                Some("kafka"),
+                json!({"client_library": "kafka-clients 4.0.0"}),
+                "kafka+kafka-clients",
+            ),
             (None, Value::Null, "files:mirror"),
         ] {
-            assert_eq!(Subject::of(driver, &plan, Some("mirror")).name, name);
+            assert_eq!(
+                Subject::of(&json!({"cluster": {"driver": driver}, "plan": plan}), Some("mirror"))
+                    .name,
+                name
+            );
         }
     }
 }

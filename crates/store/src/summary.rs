@@ -335,7 +335,7 @@ impl Look {
         let planned = &header["plan"]["cluster"];
         // A cluster that was already running does not tell its version; its description may.
         let version = text(&cluster["version"]).or_else(|| text(&planned["version"]));
-        let subject = Subject::of(cluster["driver"].as_str(), &header["plan"], Some(id.name()));
+        let subject = Subject::of(header, Some(id.name()));
         RunSummary {
             tested: (subject.name != subject.driver).then_some(subject.name),
             evidence: self.evidence.clone(),

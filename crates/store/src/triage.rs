@@ -42,6 +42,9 @@ pub struct Triage {
     pub status: Status,
     /// The address of its ticket.
     pub ticket: Option<String>,
+    /// Whether `cluster` also tells applications and client libraries apart, as it does from release 0.5.0 on.
+    #[serde(default)]
+    pub by_client: bool,
     /// When it was decided.
     pub decided: DateTime<Utc>,
 }
@@ -54,7 +57,13 @@ impl Triage {
         signature: &str,
     ) -> Option<&'a Triage> {
         let own = all.iter().find(|one| one.exact && one.is_of(&subject.name, signature));
-        own.or_else(|| all.iter().find(|one| !one.exact && one.is_of(&subject.driver, signature)))
+        let former = || {
+            all.iter().find(|one| {
+                one.exact && !one.by_client && one.is_of(&subject.former_name(), signature)
+            })
+        };
+        own.or_else(former)
+            .or_else(|| all.iter().find(|one| !one.exact && one.is_of(&subject.driver, signature)))
     }
 
     fn is_of(&self, cluster: &str, signature: &str) -> bool {
@@ -120,6 +129,7 @@ impl Triages {
         self.decide(Triage {
             cluster: subject.name.clone(),
             exact: true,
+            by_client: true,
             signature: signature.to_owned(),
             status: Status::Reported,
             ticket: Some(ticket.to_owned()),

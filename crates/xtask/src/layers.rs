@@ -30,8 +30,8 @@ const LAYERS: [(&str, &[&str]); 10] = [
     ("the observations", &["observations"]),
     ("the facts", &["facts"]),
     ("the rules", &["rules"]),
-    ("the causes", &["causes"]),
     ("the judgement", &["judgement"]),
+    ("the causes", &["causes"]),
     (
         "the checks",
         &["check", "explain", "general", "judged", "shrink", "specified", "stages", "stream"],

@@ -13,8 +13,8 @@ const LINES_MAX: usize = 600;
 /// The maximum size of a file in the golden corpus, in bytes. Anything larger should be a seed for the simulator.
 const CORPUS_BYTES_MAX: u64 = 256 * 1024;
 
-/// The additional crates that tests may depend on: for histories with a known verdict, and for their columnar form.
-const FOR_TESTS: [&str; 2] = ["perjury-sim", "perjury-parquet"];
+/// The additional crates that tests may depend on: for histories with a known verdict, for their columnar form, and for their tickets.
+const FOR_TESTS: [&str; 3] = ["perjury-sim", "perjury-parquet", "perjury-render"];
 
 /// The entries allowed at the top level; anything else needs a reason and a line here.
 const TOP: [&str; 16] = [

@@ -44,6 +44,38 @@ interface Props {
   linked?: boolean;
 }
 
+/** A row for each finding, so that versions are compared by their bugs. */
+function Findings({ cards, linked }: Props) {
+  const nameOf = (one: Scorecard["findings"][number]): string => one.signature ?? one.anomaly;
+  return (
+    <>
+      {[...new Set(cards.flatMap((card) => card.findings.map(nameOf)))].map((name) => (
+        <tr key={name} data-testid={`finding-${name}`}>
+          <th scope="row" class="mono">
+            {name}
+          </th>
+          {cards.map((card) => {
+            const found = card.findings.find((one) => nameOf(one) === name);
+            const [kind, word] = !found ? ["none", "not seen"] : ["invalid", found.published ? "published" : "new"];
+            const harm = found && capital(found.harm ?? found.title);
+            return (
+              <>
+                <td class="nowrap">
+                  <span class={`verdict verdict-${kind}`}>
+                    <Shape kind={kind} />
+                    <span>{word}</span>
+                  </span>
+                </td>
+                <td>{found && linked ? <Link href={`/runs/${runPath(found.run)}`}>{harm}</Link> : harm}</td>
+              </>
+            );
+          })}
+        </tr>
+      ))}
+    </>
+  );
+}
+
 export function Scorecards({ cards, linked = false }: Props) {
   if (cards.every((card) => card.problem)) return null;
   const promises = new Map(cards.flatMap((card) => card.rows).map((row) => [row.promise, row]));
@@ -53,7 +85,7 @@ export function Scorecards({ cards, linked = false }: Props) {
       <table class={several ? "scorecard several" : "scorecard"} data-testid="scorecard">
         <thead>
           <tr>
-            <th scope="col">Promise</th>
+            <th scope="col">{cards.some((card) => card.findings.length > 0) ? "Finding or promise" : "Promise"}</th>
             {cards.map((card) => (
               <th scope="colgroup" colSpan={2} key={card.id}>
                 {card.cluster} <span class="quiet">{card.settings}</span>
@@ -62,6 +94,7 @@ export function Scorecards({ cards, linked = false }: Props) {
           </tr>
         </thead>
         <tbody>
+          <Findings cards={cards} linked={linked} />
           {[...promises.values()].map(({ promise, name, meaning }) => {
             const rows = cards.map((card) => card.rows.find((row) => row.promise === promise));
             const differs = rows.some((row) => row?.standing !== rows[0]?.standing);
@@ -94,7 +127,7 @@ export function Grounds({ card, linked = false }: { card: Scorecard; linked?: bo
       {card.findings.map((breach) => (
         <p key={breach.signature ?? breach.anomaly} class="answer tone-bad">
           <strong>
-            {capital(breach.title)}
+            {capital(breach.harm ?? breach.title)}
             {breach.party && ` (at fault: the ${breach.party})`}
           </strong>
           {breach.example} {breach.cause} {breach.published}

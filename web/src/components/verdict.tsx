@@ -72,6 +72,7 @@ export function Verdict({ drawn }: { drawn: boolean }) {
           <Beside report={report} />
           {drawn && <Picture report={report} />}
           <Unproved report={report} />
+          <Exceptions report={report} />
           {summary.violations > 0 && <KnownFindings run={summary} />}
         </>
       )}
@@ -156,14 +157,31 @@ function Picture({ report }: { report: Report }) {
   );
 }
 
+/** The internal errors that brokers logged, each with its stack trace. */
+function Exceptions({ report }: { report: Report }) {
+  const logged = (report.findings ?? []).filter((f) => f.anomaly === "broker-exception");
+  return (
+    <>
+      {logged.map((finding) => (
+        <details key={finding.signature} class="stack-trace">
+          <summary>Warning: {finding.why}</summary>
+          <pre>{finding.chain[0]?.line}</pre>
+        </details>
+      ))}
+    </>
+  );
+}
+
 /** The findings without a proved cause, and the evidence that is missing. */
 function Unproved({ report }: { report: Report }) {
-  const open = (report.findings ?? []).filter((f) => f.cause === undefined);
+  const open = (report.findings ?? []).filter((f) => f.cause === undefined && f.missing !== undefined);
   const missing = new Set(open.flatMap((f) => f.missing ?? []));
   if (missing.size === 0) return null;
+  const cases = ({ anomaly, count }: { anomaly: string; count: number }): string =>
+    count < (report.anomalies[anomaly]?.violations ?? 0) ? `${count} of the cases of ${anomaly}` : anomaly;
   return (
     <p class="quiet">
-      The cause of {open.map((f) => f.anomaly).join(", ")} is not proved. <Prose text={[...missing].join(" ")} />
+      The cause of {open.map(cases).join(", ")} is not proved. <Prose text={[...missing].join(" ")} />
     </p>
   );
 }

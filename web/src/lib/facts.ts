@@ -3,7 +3,7 @@
 import type { Report } from "../api/types";
 import { crashPoints, isOfApplication } from "./application";
 import { integer, plural, stopped } from "./format";
-import { currentCase, headlineParts, isOfLedger, provedIn } from "./report";
+import { currentCase, headlineParts, isOfLedger, provedFirst } from "./report";
 import { isOfSides } from "./sides";
 import { brokers } from "./words";
 
@@ -52,7 +52,7 @@ function struck(report: Report): string | undefined {
   if (worst === null) return undefined;
   const { faults } = report.availability;
   const told = (f: string, hit: number[]) => (hit.length === 0 ? f : `${f} on ${brokers(hit)}`);
-  const { fault, chain = [], diagram } = provedIn(report).find((f) => f.anomaly === worst.anomaly.name) ?? {};
+  const { fault, chain = [], diagram } = provedFirst(report) ?? {};
   // The chain is about one case, and these words hold for all. An older report lacks them.
   if (fault !== undefined) return fault;
   const promised = chain.find((link) => link.process !== undefined && link.node !== undefined)?.node;
@@ -104,7 +104,11 @@ function extent(report: Report): Fact {
   const { lost, acknowledged } = ledger ?? { lost: confidence?.lost ?? 0, acknowledged: counts.acknowledged };
   const note = (keys: { key: string }[] = []) => [where(keys), clauses(report).also].filter(Boolean).join(" · ");
   if (lost > 0) {
-    const value = `${integer(lost)} of ${plural(acknowledged, "record")} lost`;
+    const harm = worst?.examples[0]?.["harm"] as { deleted_keys_returned: number } | undefined;
+    const value =
+      harm?.deleted_keys_returned === lost
+        ? `${plural(lost, "deleted key")} came back`
+        : `${integer(lost)} of ${plural(acknowledged, "record")} lost`;
     return { name: "Extent", value, note: note(ledger?.partitions.filter((p) => p.lost > 0)) };
   }
   if (report.verdict === "invalid" && worst !== undefined) {
@@ -133,7 +137,7 @@ function proof(report: Report): Fact | null {
   if (next !== undefined) return { name: "Next", value: next, note: "" };
   const name = "Proof";
   if (report.verdict === "invalid") {
-    const chain = provedIn(report)[0]?.chain;
+    const chain = provedFirst(report)?.chain;
     const ops =
       chain?.filter((link) => link.process !== undefined).length ?? currentCase(report, null)?.example.ops.length ?? 0;
     const seen = chain === undefined ? 0 : chain.length - ops;

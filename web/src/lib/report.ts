@@ -67,7 +67,20 @@ export function placesText({ places = [] }: Anomaly): string {
 /** The findings whose cause is proved. */
 export const provedIn = (report: Report): Finding[] => (report.findings ?? []).filter((f) => f.cause !== undefined);
 
-const EXAMPLE_FIELDS = new Set(["sentence", "key", "offset", "value", "ops", "fault"]);
+/** The worst finding, if its cause is proved. The proof of another one says nothing about it. */
+export const provedFirst = (report: Report): Finding | undefined =>
+  provedIn(report).find((f) => f === report.findings?.[0]);
+
+/** The cases of a finding's own anomaly, which other findings may share. */
+export function casesOf(report: Report, signature: string, name: string): Anomaly | undefined {
+  const whole = report.anomalies[name];
+  if (!whole?.examples.some((e) => "finding" in e)) return whole;
+  const examples = whole.examples.filter((e) => e["finding"] === signature);
+  const harm = examples[0]?.["harm"] as Pick<Anomaly, "places"> | undefined;
+  return { ...whole, examples, places: harm?.places ?? [] };
+}
+
+const EXAMPLE_FIELDS = new Set(["sentence", "key", "offset", "value", "ops", "fault", "harm"]);
 
 /** The fields of an example that only its kind of anomaly has. */
 export const fieldsOf = (example: Example): [string, Json][] =>

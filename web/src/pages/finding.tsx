@@ -11,7 +11,7 @@ import { Frame } from "../components/frame";
 import { Runs } from "../components/run-table";
 import { SpaceTime } from "../components/space-time";
 import { capital, integer, plural } from "../lib/format";
-import { leadOf, placesText } from "../lib/report";
+import { casesOf, leadOf, placesText } from "../lib/report";
 import { may } from "../lib/session";
 import { asked } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
@@ -68,7 +68,7 @@ function Whole({ known, reload }: { known: KnownFinding; reload: () => void }) {
         <div class="hero-meta">
           <b class="mono">{signature}</b> <FindingStatus status={known.status} /> <Ticket url={known.ticket} />{" "}
           {may("run") && <Decide known={known} done={reload} />}{" "}
-          {known.status === "open" && <FileTicket key={last.run} run={last.run} anomaly={known.anomaly} />}
+          {known.status === "open" && <FileTicket key={last.run} run={last.run} anomaly={known.signature} />}
         </div>
         <Occurrences known={known} />
       </header>
@@ -134,13 +134,15 @@ function Occurrences({ known }: { known: KnownFinding }) {
 
 function Latest({ report, known }: { report: Report; known: KnownFinding }) {
   const finding = report.findings?.find((f) => f.signature === known.signature);
-  const anomaly = report.anomalies[known.anomaly];
+  const anomaly = casesOf(report, known.signature, known.anomaly);
+  // The answer is about all findings of the run.
+  const own = (report.findings?.length ?? 0) > 1 ? anomaly?.examples[0]?.sentence : report.answer?.records;
   const places = anomaly && placesText(anomaly);
   const consequences = (finding?.explains ?? []).map((name) => report.anomalies[name]?.title || name);
   return (
     <>
       <p class="answer tone-bad">
-        <Prose text={report.answer?.records ?? leadOf(report).join(" ")} />
+        <Prose text={own ?? leadOf(report).join(" ")} />
       </p>
       {finding && (finding.cause !== undefined || finding.diagram !== undefined) ? (
         <SpaceTime finding={finding} links={false} />

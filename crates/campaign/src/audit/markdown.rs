@@ -2,7 +2,7 @@
 
 use super::scorecard::{Row, Scorecard, Standing};
 
-/// One table with a column for each scorecard, and below it what was broken.
+/// The findings and the promises, with a column for each scorecard, and below them the first case of each finding.
 #[must_use]
 pub fn markdown(cards: &[Scorecard]) -> String {
     let cards = &Vec::from_iter(cards.iter().map(Scorecard::exported))[..];
@@ -11,10 +11,24 @@ pub fn markdown(cards: &[Scorecard]) -> String {
     }
     let line = |cells: Vec<String>| format!("| {} |", cells.join(" | "));
     let heads = cards.iter().map(|card| text(&format!("{} ({})", card.cluster, card.settings)));
-    let mut lines = vec![
-        line(["promise".to_owned()].into_iter().chain(heads).collect()),
-        format!("|{}", "---|".repeat(cards.len() + 1)),
-    ];
+    let head = |first: &str| {
+        [
+            line([first.to_owned()].into_iter().chain(heads.clone()).collect()),
+            format!("|{}", "---|".repeat(cards.len() + 1)),
+        ]
+    };
+    let (findings, mut lines) = (Scorecard::findings_side_by_side(cards), Vec::new());
+    if !findings.is_empty() {
+        lines.extend(head("finding"));
+        for (name, found) in findings {
+            let cells = found
+                .into_iter()
+                .map(|one| one.map_or_else(|| "not seen".into(), |one| text(&one.heading())));
+            lines.push(line([text(name)].into_iter().chain(cells).collect()));
+        }
+        lines.push(String::new());
+    }
+    lines.extend(head("promise"));
     for (name, rows) in Scorecard::side_by_side(cards) {
         let cells = rows.into_iter().map(|row| row.map_or_else(|| "–".into(), cell));
         lines.push(line([name.to_owned()].into_iter().chain(cells).collect()));

@@ -213,8 +213,13 @@ impl Audit {
     fn promises(&self) -> impl Iterator<Item = Promise> {
         let has_share = self.bases.iter().any(|base| base.worker.workload == Workload::Share)
             || self.ruled_out.contains_key(Workload::Share.as_str());
+        // Nobody sees how the brokers of a cluster end that was running already.
+        let has_processes = self.bases.iter().all(|base| !base.cluster.is_found());
         Promise::ALL.into_iter().filter(move |one| match one {
             Promise::ShareDelivery => has_share,
+            Promise::StableBrokers => self.outcomes().any(|(_, run)| {
+                (run.exceptions.is_some() && has_processes) || run.broken.contains_key(one)
+            }),
             // An audit of release 0.3.0 did not set out to try these. It may still break one after it is resumed.
             Promise::ExactlyOnce | Promise::Deletion => {
                 self.has_strikes || self.outcomes().any(|(_, run)| run.broken.contains_key(one))

@@ -3,16 +3,16 @@
 use super::Round;
 use super::scorecard::Breach;
 use super::strike::Strike;
-use perjury_checker::report::Example;
+use perjury_checker::finding::Finding;
 use perjury_checker::{Judgement, Report};
 use perjury_history::Maintenance;
-use perjury_report::catalogue::brief::brief;
+use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::catalogue::published::{Published, party};
-use perjury_report::words::capital;
+use perjury_report::harm::{self, Harm};
 use perjury_run::Promise;
 use perjury_store::RunDir;
+use perjury_worker::plan::Workload;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -40,6 +40,12 @@ pub(super) struct Outcome {
     /// The violation that leads each of its findings.
     #[serde(default)]
     pub(super) findings: Vec<Breach>,
+    /// The signatures of the brokers' internal errors. Releases up to 0.4.0 looked for neither these nor crashes.
+    #[serde(default)]
+    pub(super) exceptions: Option<Vec<String>>,
+    /// The promises that nothing in its history could have broken.
+    #[serde(default)]
+    pub(super) unexercised: Vec<Promise>,
     /// The promises that its configuration does not make, each with the rule that says so.
     pub(super) unpromised: BTreeMap<Promise, String>,
     /// Records that were lost or duplicated, whether or not that broke a promise.
@@ -103,12 +109,8 @@ impl Outcome {
                 .then(|| (promise, rule.rule.clone()))
         };
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
-        let all = breaches(&dir.id().to_string(), &report, during.end);
-        let leads = |one: &&Breach| {
-            let mut findings = report.findings.iter();
-            let own = findings.find(|finding| Some(&finding.signature) == one.signature.as_ref());
-            own.is_none_or(|finding| finding.anomaly == one.anomaly)
-        };
+        let all = breaches(&dir.id().to_string(), &report, round.workload, during.end);
+        let logged = report.findings.iter().filter(|one| one.anomaly == BROKER_EXCEPTION.name);
         Outcome {
             took_ms,
             operations: report.operations,
@@ -119,12 +121,14 @@ impl Outcome {
                 as u64,
             struck,
             longest_gap_ms: report.availability.longest_gap_ms,
-            findings: all.iter().filter(leads).cloned().collect(),
+            findings: all.iter().map(|(one, _)| one.clone()).collect(),
             broken: all
-                .into_iter()
+                .iter()
                 .rev()
-                .map(|one| (Promise::broken_by(&one.anomaly, round.workload), one))
+                .flat_map(|(one, promises)| promises.iter().map(|promise| (*promise, one.clone())))
                 .collect(),
+            exceptions: Some(logged.map(|one| one.signature.clone()).collect()),
+            unexercised: unexercised(dir, &report),
             unpromised: Promise::ALL.into_iter().filter_map(rule_of).collect(),
             lost: fates.lost,
             duplicated: fates.duplicated,
@@ -133,44 +137,118 @@ impl Outcome {
     }
 }
 
-/// All violations of a run, once for each of their causes: the worst first, and new ones before those of published bugs.
-pub(super) fn breaches(run: &str, report: &Report, at_ms: u64) -> Vec<Breach> {
-    let violations =
-        report.by_severity().into_iter().filter(|(_, one)| one.judgement == Judgement::Violation);
-    let mut all = Vec::new();
-    for (name, anomaly) in violations {
-        let finding = report.findings.iter().find(|finding| finding.is_about(name));
-        let breach = |cause: Option<&str>, example: Option<&Example>, cases: u64| Breach {
+fn unexercised(dir: &RunDir, report: &Report) -> Vec<Promise> {
+    let file = std::fs::File::open(dir.history_path()).ok().map(std::io::BufReader::new);
+    let history =
+        file.and_then(|file| perjury_history::formats::read_any(file, "history.jsonl", None).ok());
+    let exercised =
+        history.map(|history| perjury_checker::exercised(report, &history)).unwrap_or_default();
+    Promise::ALL
+        .into_iter()
+        .filter(|promise| !exercised.contains(&promise.deciding_anomaly()))
+        .collect()
+}
+
+/// The findings of a run that broke promises, each with those: the worst first, and new ones before those of published bugs.
+pub(super) fn breaches(
+    run: &str,
+    report: &Report,
+    workload: Workload,
+    at_ms: u64,
+) -> Vec<(Breach, Vec<Promise>)> {
+    let broken = report.findings.iter().filter(|one| one.judgement == Judgement::Violation);
+    let mut all = Vec::from_iter(broken.filter_map(|finding| {
+        let cases = harm::cases(report, finding, &finding.anomaly)?;
+        let published = harm::published(report, finding);
+        let breach = Breach {
             run: run.to_owned(),
-            anomaly: name.to_owned(),
-            title: anomaly.title.clone(),
-            cases,
-            example: example.map(|example| example.sentence.clone()),
-            cause: cause.and(finding).map(|finding| finding.why.clone()),
-            signature: finding.map(|finding| finding.signature.clone()),
-            party: cause.map(|cause| party(cause).to_owned()),
-            published: cause.and_then(Published::of).map(|bug| bug.to_string()),
+            anomaly: finding.anomaly.clone(),
+            title: cases.title.clone(),
+            harm: harm::title(report, finding),
+            cases: finding.count,
+            example: cases.examples.first().map(|example| example.sentence.clone()),
+            cause: finding.cause.as_ref().map(|_| finding.why.clone()),
+            signature: Some(finding.signature.clone()),
+            // The party of a published bug says nothing about a system that should not have it.
+            party: finding
+                .cause
+                .as_deref()
+                .filter(|cause| published.is_some() || Published::of(cause).is_none())
+                .map(|cause| party(cause).to_owned()),
+            published: published.map(|bug| bug.to_string()),
             found_after_ms: Some(at_ms),
         };
-        let cause = finding.and_then(|finding| finding.cause.as_deref());
-        all.push(breach(cause, anomaly.examples.first(), anomaly.violations));
-        all.extend(other_causes(&anomaly.examples).into_iter().map(|(cause, examples)| Breach {
-            cause: brief(cause).map(|brief| format!("{}.", capital(brief))),
-            signature: Some(cause.to_owned()),
-            ..breach(Some(cause), examples.first().copied(), examples.len() as u64)
-        }));
-    }
-    all.sort_by_key(|one| one.published.is_some());
+        Some((breach, promises(report, finding, workload)))
+    }));
+    all.sort_by_key(|(one, _)| one.published.is_some());
     all
 }
 
-/// The examples whose cause is not that of their finding, by that cause.
-fn other_causes(examples: &[Example]) -> BTreeMap<&str, Vec<&Example>> {
-    let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for example in examples {
-        if let Some(cause) = example.more.get("other_cause").and_then(Value::as_str) {
-            all.entry(cause).or_default().push(example);
+/// The promises that a finding broke. A record that is gone also leaves a gap and a lower end offset, which break no further one.
+fn promises(report: &Report, finding: &Finding, workload: Workload) -> Vec<Promise> {
+    let harm = Harm::of(report, finding).unwrap_or_default();
+    let own = if harm.groups_stuck > 0 {
+        Promise::CommittedOffsets
+    } else {
+        Promise::broken_by(&finding.anomaly, workload)
+    };
+    let violations =
+        report.violations().filter(|(name, _)| finding.explains.iter().any(|own| own == name));
+    let consequences =
+        violations.map(|(name, _)| Promise::broken_by(name, workload)).filter(|promise| {
+            match promise {
+                Promise::Order | Promise::Offsets => false,
+                Promise::Durability => harm.records_lost > 0,
+                Promise::NoDuplicates => harm.records_duplicated > 0,
+                _ => true,
+            }
+        });
+    consequences
+        .chain([own])
+        .chain((harm.partial_transactions > 0).then_some(Promise::AtomicTransactions))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Promise::{
+        AtomicTransactions, CommittedOffsets, Compaction, Durability, ExactlyOnce, Isolation,
+    };
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn the_bugs_of_apache_kafka_break_their_own_promises() {
+        for (name, workload, broken) in [
+            ("k36-queue", Workload::Queue, &[Durability][..]),
+            (
+                "k36-txn",
+                Workload::Txn,
+                &[Durability, AtomicTransactions, Isolation, CommittedOffsets],
+            ),
+            ("k44-txn", Workload::Txn, &[AtomicTransactions, Isolation]),
+            (
+                "k44-exactly-once",
+                Workload::ExactlyOnce,
+                &[AtomicTransactions, Isolation, ExactlyOnce],
+            ),
+            ("aborted-tombstone-committed", Workload::Compacted, &[Compaction]),
+        ] {
+            let path =
+                format!("{}/../cli/tests/recordings/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
+            let rows = std::io::read_to_string(flate2::read::GzDecoder::new(
+                std::fs::File::open(path).unwrap(),
+            ))
+            .unwrap();
+            let history = perjury_history::formats::read_any(rows.as_bytes(), name, None).unwrap();
+            let all =
+                breaches("a/1", &perjury_run::CheckConfig::default().check(&history), workload, 0);
+            assert!(all.iter().all(|(one, _)| one.published.is_some()), "{all:?}");
+            assert_eq!(
+                BTreeSet::from_iter(all.iter().flat_map(|(_, promises)| promises)),
+                broken.iter().collect(),
+                "{name}"
+            );
         }
     }
-    all
 }

@@ -8,14 +8,14 @@ use crate::campaign_store::Campaign;
 use perjury_checker::Verdict;
 use perjury_checker::ledger::Tone;
 use perjury_privacy::Filter;
-use perjury_report::words::{capital, counted, list};
+use perjury_report::words::{capital, counted, list, list_some};
 use perjury_run::Promise;
 use perjury_worker::plan::Inherited;
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The name and version of a scorecard's schema.
 pub const SCORECARD_SCHEMA: &str = "perjury.scorecard/1";
@@ -153,6 +153,9 @@ pub struct Breach {
     pub anomaly: String,
     /// The same in plain words.
     pub title: String,
+    /// What its finding did, such as `4 deleted keys came back`.
+    #[serde(default)]
+    pub harm: Option<String>,
     /// How many cases the run has.
     pub cases: u64,
     /// The first case.
@@ -177,9 +180,11 @@ impl Breach {
     /// Its title, and who is at fault.
     #[must_use]
     pub fn heading(&self) -> String {
+        let title = capital(self.harm.as_ref().unwrap_or(&self.title));
         match &self.party {
-            Some(party) => format!("{} (at fault: the {party})", capital(&self.title)),
-            None => capital(&self.title),
+            Some(party) => format!("{title} (at fault: the {party})"),
+            None if self.cause.is_none() => format!("{title} (unexplained)"),
+            None => title,
         }
     }
 }
@@ -257,6 +262,26 @@ impl Scorecard {
     #[must_use]
     pub fn page_data(cards: &[Scorecard]) -> Value {
         json!({"schema": SCORECARD_SCHEMA, "scorecards": Vec::from_iter(cards.iter().map(Scorecard::exported))})
+    }
+
+    /// The signature of each finding that any of these has, with its first breach in each.
+    #[must_use]
+    pub fn findings_side_by_side(cards: &[Scorecard]) -> Vec<(&str, Vec<Option<&Breach>>)> {
+        fn name(one: &Breach) -> &str {
+            one.signature.as_ref().unwrap_or(&one.anomaly)
+        }
+        let all = BTreeSet::from_iter(cards.iter().flat_map(|card| &card.findings).map(name));
+        all.into_iter()
+            .map(|own| {
+                (
+                    own,
+                    cards
+                        .iter()
+                        .map(|card| card.findings.iter().find(|one| name(one) == own))
+                        .collect(),
+                )
+            })
+            .collect()
     }
 
     /// The name of each promise that any of these has, with its row in each. Audits of other releases or clients have other promises.
@@ -389,12 +414,13 @@ fn undermined_by(audit: &Audit, promise: Promise) -> Option<Promise> {
 
 /// The verdict if published bugs, and what they undermine, are accepted.
 fn without_published(audit: &Audit, rows: &[Row], verdict: Verdict) -> Verdict {
-    let is_new = |row: &Row| row.breach.as_ref().is_some_and(|one| one.published.is_none());
+    let mut all =
+        audit.outcomes().flat_map(|(_, one)| one.findings.iter().chain(one.broken.values()));
     let is_open = |row: &Row| {
         row.standing == Standing::NotTested && undermined_by(audit, row.promise).is_none()
     };
     match verdict {
-        Verdict::Invalid if rows.iter().any(is_new) => verdict,
+        Verdict::Invalid if all.any(|one| one.published.is_none()) => verdict,
         Verdict::Invalid if rows.iter().any(is_open) => Verdict::Unknown,
         Verdict::Invalid => Verdict::Valid,
         _ => verdict,
@@ -403,6 +429,14 @@ fn without_published(audit: &Audit, rows: &[Row], verdict: Verdict) -> Verdict {
 
 /// What a promise that held does not tell: which replicas were read, and for how long writes stopped in the worst run.
 fn qualification(audit: &Audit, promise: Promise) -> Option<String> {
+    if promise == Promise::StableBrokers {
+        let logged = BTreeSet::from_iter(
+            audit.outcomes().flat_map(|(_, one)| one.exceptions.iter().flatten()),
+        );
+        return (!logged.is_empty()).then(|| {
+            format!("Warning: brokers logged {}.", list_some(&Vec::from_iter(logged), 4))
+        });
+    }
     if promise != Promise::RecoveryTime {
         let is_partial = promise == Promise::Compaction
             && !audit.bases.iter().all(|base| base.cluster.may_move_leaders());
@@ -419,6 +453,21 @@ fn excluded(promise: Promise, reasons: &BTreeMap<String, String>) -> Option<Stri
     all?.into_iter().next().cloned()
 }
 
+/// The findings that broke a promise, with the harm of the first.
+fn broken_by(audit: &Audit, promise: Promise, first: &Breach) -> String {
+    let Some(harm) = &first.harm else {
+        return format!("{} ({}).", capital(&first.title), counted(first.cases, "case", "cases"));
+    };
+    let all = Vec::from_iter(
+        audit.outcomes().filter_map(|(_, one)| one.broken.get(&promise)?.signature.as_ref()),
+    );
+    let (runs, names) = (
+        counted(all.len() as u64, "run", "runs"),
+        list(&Vec::from_iter(BTreeSet::from_iter(&all))),
+    );
+    format!("By {names}, in {runs}{}: {harm}.", if all.len() > 1 { ". In one" } else { "" })
+}
+
 fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let tried = || {
         audit
@@ -429,8 +478,9 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let conclusive = || tried().filter(|one| one.inconclusive.is_none());
     let breach = breach(audit, promise).cloned();
     let rule = tried().find_map(|one| one.unpromised.get(&promise));
-    let promised =
-        Vec::from_iter(conclusive().filter(|one| !one.unpromised.contains_key(&promise)));
+    let promised = Vec::from_iter(conclusive().filter(|one| {
+        !one.unpromised.contains_key(&promise) && !one.unexercised.contains(&promise)
+    }));
     // Where the promise is made, damage is a violation of it or of another one, as a lost tombstone is of compaction.
     let legal =
         || tried().filter(|one| one.broken.is_empty() || one.unpromised.contains_key(&promise));
@@ -441,14 +491,7 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     };
     let gap = qualification(audit, promise);
     let (standing, remark) = if let Some(breach) = &breach {
-        (
-            Standing::Broken,
-            Some(format!(
-                "{} ({}).",
-                capital(&breach.title),
-                counted(breach.cases, "case", "cases")
-            )),
-        )
+        (Standing::Broken, Some(broken_by(audit, promise, breach)))
     } else if let Some(other) = undermined_by(audit, promise) {
         (Standing::NotTested, Some(format!("It rests on {}, which was broken.", other.name())))
     } else if harm.0 > 0 {
@@ -499,6 +542,9 @@ fn untested(audit: &Audit, promise: Promise, is_over: bool) -> Option<String> {
     };
     let why = match last(audit.survey.is_none()) {
         Some((_, Outcome { inconclusive: Some(why), .. })) => why,
+        Some((_, one)) if one.unexercised.contains(&promise) => {
+            "No operation succeeded that could have broken it."
+        }
         Some(_) => "It held, but no fault was witnessed.",
         None if !audit.bases.iter().any(|base| promise.is_tried_by(base.worker.workload)) => {
             "The chosen workload does not try it."

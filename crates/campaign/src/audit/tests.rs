@@ -308,20 +308,12 @@ fn a_published_bug_can_be_accepted_and_hides_no_new_one() {
 }
 
 #[test]
-fn a_new_cause_comes_before_a_published_one_of_the_same_anomaly() {
-    let rows =
-        include_bytes!("../../../../histories/corrupt-record/in-place-of-an-expired-batch.jsonl");
-    let history = perjury_history::formats::read_any(&rows[..], "a", None).unwrap();
-    let mut report = perjury_checker::check(&history, &perjury_checker::Options::default());
-    let examples = &mut report.anomalies.get_mut("corrupt-record").unwrap().examples;
-    let mut other = examples[0].clone();
-    other.more.insert("other_cause".into(), "record-changed-by-leader".into());
-    examples.push(other);
-    let all = outcome::breaches("a/1", &report, 0);
-    let causes = all.iter().map(|one| (one.signature.as_deref().unwrap(), one.published.is_some()));
+fn a_promise_that_no_operation_exercised_is_not_kept() {
+    let idle = |_, outcome: &mut Outcome| outcome.unexercised = vec![Promise::Fencing];
+    let card = scorecard(played("", 1, &survey(), idle).0);
     assert_eq!(
-        Vec::from_iter(causes),
-        [("record-changed-by-leader", false), ("expired-batch-overwritten", true)]
+        [Promise::Fencing, Promise::Order].map(|one| standing(&card, one)),
+        [Standing::NotTested, Standing::Kept]
     );
 }
 

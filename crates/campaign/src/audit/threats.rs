@@ -31,9 +31,11 @@ impl Threat {
                 &[Crash, PowerLoss]
             }
             Promise::Compaction => &[Crash, Cleaning],
-            Promise::Durability | Promise::Offsets | Promise::Deletion | Promise::RecoveryTime => {
-                &[Crash]
-            }
+            Promise::Durability
+            | Promise::Offsets
+            | Promise::Deletion
+            | Promise::RecoveryTime
+            | Promise::StableBrokers => &[Crash],
             Promise::CommittedOffsets => &[CoordinatorCrash],
             Promise::NoDuplicates | Promise::Order => {
                 &[Crash, LostAnswer(Api::Produce), Late(Api::Produce)]

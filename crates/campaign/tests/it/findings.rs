@@ -1,9 +1,11 @@
 //! Every bug is one finding, which is led by the anomaly whose promise the bug breaks, and has a diagram of the damage.
 
-use crate::recorded::Recorded;
+use crate::recorded::{RECORDED, Recorded};
+use perjury_campaign::calibrate::cause;
 use perjury_checker::Judgement;
 use perjury_checker::finding::diagram::Mark;
 use perjury_testbed::Bug;
+use std::collections::BTreeSet;
 
 /// The anomalies that may lead. A failover shows as reused offsets if consumers had received all that it lost.
 fn leading(bug: Bug) -> &'static [&'static str] {
@@ -60,5 +62,17 @@ fn every_bug_is_one_finding_about_the_promise_that_it_breaks() {
         let events = findings[0].diagram.as_ref().map_or(&[][..], |diagram| &diagram.events);
         assert!(events.len() > 1, "{bug}: {events:?}");
         assert!(events.iter().any(|event| event.mark == Mark::Damage), "{bug}: {events:?}");
+    }
+}
+
+#[test]
+fn two_bugs_are_two_findings() {
+    let pairs = Vec::from_iter(RECORDED.iter().filter(|run| run.name.starts_with("pair-")));
+    assert!(!pairs.is_empty());
+    for Recorded { name, history, report, .. } in pairs {
+        let bugs: [Bug; 2] =
+            serde_json::from_value(history.header.cluster["bugs"].clone()).unwrap();
+        let found = report.findings.iter().map(|finding| finding.signature.as_str());
+        assert_eq!(BTreeSet::from_iter(found), bugs.map(cause).into(), "{name}");
     }
 }

@@ -2,6 +2,7 @@
 
 use super::Proof;
 use super::chain::{self, did};
+use super::provers::Fit;
 use crate::cold::Gather;
 use crate::details;
 use crate::facts::Context;
@@ -105,6 +106,16 @@ pub(super) fn nothing(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
         duration(ms.saturating_mul(1_000_000)),
     );
     Some(Proof::new(cause::NEW_RECORDS_WITHHELD, why, name, chain::of_example(ctx, example)))
+}
+
+/// The same of a single consumer: one leader had the record for as long as the consumer waited.
+pub(super) fn fits_withheld(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
+    let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
+    let sent = ctx.history.time(rows.find(|row| writes_count(ctx.history.f(*row)))?)?;
+    let until = sent.saturating_add(details::ms(example)?.saturating_mul(1_000_000));
+    let replicas = ctx.around.nodes.of(example.key.as_deref()?)?;
+    (replicas.term_at(sent)? == replicas.term_at(until)?)
+        .then(|| vec![Fit::alone(cause::NEW_RECORDS_WITHHELD)])
 }
 
 /// Proves that a leader acknowledged a deletion, and moved the beginning of its log only as far as the example's record.

@@ -135,6 +135,12 @@ pub(super) fn of_row(
         };
         match ctx.history.kind(row) {
             Kind::Fail if *f == F::Txn => format!("{done}, and its transaction was aborted"),
+            Kind::Fail
+                if let (Op::Committed, Some(error)) =
+                    (ctx.history.op(row), ctx.history.error(row)) =>
+            {
+                format!("{done}, which failed with {}", error.code)
+            }
             Kind::Fail => format!("{done}, which failed"),
             Kind::Info if is_client(ctx.history, row) => format!("{done}, with an unknown outcome"),
             _ => done,

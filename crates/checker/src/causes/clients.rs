@@ -4,6 +4,7 @@ use super::Proof;
 use super::chain::{self, did};
 use crate::details;
 use crate::facts::Context;
+use crate::facts::reach::{Damage, Reach};
 use crate::finding::Step;
 use crate::names::cause;
 use crate::observations::says_batch_expired;
@@ -47,7 +48,10 @@ pub(super) fn overwritten(ctx: &Context<'_>, example: &Example) -> Option<Proof>
         "A batch for {name} expired, and broker {node} got records of {other} in its place, although it never led that partition: the \
          producer reused the batch's buffer while it was still sending it."
     );
-    Some(Proof::new(cause::EXPIRED_BATCH_OVERWRITTEN, why, name.to_owned(), chain))
+    Some(
+        Proof::new(cause::EXPIRED_BATCH_OVERWRITTEN, why, name.to_owned(), chain)
+            .reaching([Reach::offsets(Damage::Exposed, offset, offset)]),
+    )
 }
 
 /// Whatever a broker answers, the client has to report an outcome, so the case is its own proof.

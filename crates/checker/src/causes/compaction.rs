@@ -1,13 +1,14 @@
 //! Why a compacted topic returned an older value of a key, or an aborted one.
 
-use super::{Proof, chain};
+use super::{Proof, chain, own_record};
 use crate::cold::Order;
 use crate::facts::Context;
+use crate::facts::reach::Damage;
 use crate::facts::removals::is_aborted;
 use crate::finding::Link;
 use crate::names::cause;
 use crate::report::Example;
-use crate::{details, names, words};
+use crate::{details, words};
 use std::ops::Range;
 
 pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
@@ -18,7 +19,7 @@ pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
             "Compaction of {key} removed the newest value of a record key and kept an older one."
         );
         Some(Proof::new(cause::COMPACTION_KEPT_OLDER, why, key, chain::of_example(ctx, example)))
-    })
+    }).map(|proof| proof.reaching(own_record(ctx, example, Damage::Missing)))
 }
 
 fn missed_tombstone(ctx: &Context<'_>, example: &Example, key: &str) -> Option<Proof> {
@@ -33,12 +34,7 @@ fn missed_tombstone(ctx: &Context<'_>, example: &Example, key: &str) -> Option<P
 }
 
 /// Proves why an aborted record was read, or superseded the committed one that a poll skipped.
-pub(super) fn missed_marker(ctx: &Context<'_>, name: &str, example: &Example) -> Option<Proof> {
-    if ![names::G1A, names::STALE_READ, names::TRUNCATED_LOG, names::RESURRECTED_WRITE]
-        .contains(&name)
-    {
-        return None;
-    }
+pub(super) fn missed_marker(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let key = example.key.clone().filter(|key| {
         ctx.promises.config.compacted == Some(true) && ctx.promises.is_compacted(key)
     })?;
@@ -54,7 +50,11 @@ pub(super) fn missed_marker(ctx: &Context<'_>, name: &str, example: &Example) ->
         "{away} Meanwhile a transaction in {key} was aborted, and compaction removed its marker. The broker never received that, so \
          there the producer's next commit applied to the aborted record too."
     );
-    Some(Proof::new(cause::REPLICA_MISSED_MARKER, why, key, chain))
+    Some(Proof::new(cause::REPLICA_MISSED_MARKER, why, key, chain).reaching(own_record(
+        ctx,
+        example,
+        if aborted == written { Damage::Exposed } else { Damage::Missing },
+    )))
 }
 
 fn rows(example: &Example) -> Vec<usize> {

@@ -6,11 +6,13 @@
 //! of both copies, these decide. Retries of a producer that is not idempotent can never be recognised.
 
 use super::chain::{self, elected, operation};
+use super::provers::Fit;
 use super::{Proof, loss, slots};
 use crate::cold::Order;
 use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
+use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
 use crate::names::cause;
 use crate::report::Example;
@@ -84,7 +86,22 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, example: &Example) -
         );
         (cause::PRODUCERS_FORGOTTEN, why)
     };
-    Some(Proof::new(cause, why, name.to_owned(), links))
+    Some(Proof::new(cause, why, name.to_owned(), links).reaching(reach(ctx, example)))
+}
+
+fn reach(ctx: &Context<'_>, example: &Example) -> Vec<Reach> {
+    let Some((key, slot)) = super::record_of(ctx, example) else { return Vec::new() };
+    details::offsets(example)
+        .map(|offset| Reach::record(ctx, Damage::Misplaced, key, slot, offset))
+        .collect()
+}
+
+/// A leader that appends retries again does so after an election too, whatever it remembers.
+pub(super) fn fits(ctx: &Context<'_>, example: &Example) -> Option<Fit> {
+    let replicas = ctx.around.nodes.of(example.key.as_deref()?)?;
+    let term = &replicas.terms[replicas.term_of(details::offsets(example).nth(1)?, i64::MAX)?];
+    (term.producers == Some(0))
+        .then(|| Fit { cause: cause::RETRY_APPENDED_AGAIN, reach: reach(ctx, example) })
 }
 
 /// The operation that shows a copy, at this offset of the leader's log.

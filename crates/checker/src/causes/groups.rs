@@ -7,10 +7,11 @@
 
 use super::Proof;
 use super::chain::{self, elected};
+use super::provers::Fit;
 use crate::facts::Context;
 use crate::finding::Link;
 use crate::names::cause;
-use crate::observations::{Range, moves, reads_count};
+use crate::observations::{Commits, Range, moves, reads_count};
 use crate::report::Example;
 
 /// Where Kafka's coordinators keep what groups committed.
@@ -174,4 +175,96 @@ fn moved(ctx: &Context<'_>, example: &Example, committed: Range, reply: i64) -> 
         _ => return None,
     };
     Some(Proof::new(cause, why, key, chain::of_case(ctx, example)))
+}
+
+/// Where the example's last operation was told to resume, or did.
+struct Resumed<'c> {
+    row: usize,
+    offset: Option<i64>,
+    commits: &'c Commits,
+    /// What its group may have committed last.
+    committed: Option<Range>,
+}
+
+impl<'c> Resumed<'c> {
+    fn of(ctx: &'c Context<'_>, example: &Example) -> Option<Self> {
+        let (row, key, observed) =
+            (usize::try_from(*example.ops.last()?).ok()?, example.key.as_ref()?, ctx.observed());
+        let answer = observed
+            .committed
+            .iter()
+            .find(|one| one.row == row && one.at.1 == *key)
+            .map(|one| (&one.at, one.invoked, one.offset));
+        let start = || {
+            observed
+                .starts
+                .iter()
+                .find(|one| one.row == row && one.at.1 == *key)
+                .map(|one| (&one.at, one.assigned, Some(one.offset)))
+        };
+        let (at, since, offset) = answer.or_else(start)?;
+        let commits = observed.commits.get(at)?;
+        Some(Resumed { row, offset, commits, committed: commits.between(since, row) })
+    }
+}
+
+/// A position beyond the commit is one past an offset that was committed, or just behind a record that had been sent.
+pub(super) fn fits_ahead(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
+    let Resumed { row, offset, commits, .. } = Resumed::of(ctx, example)?;
+    let (before, table) =
+        (offset?.checked_sub(1)?, ctx.index.key(ctx.key_named(example.key.as_deref()?)?));
+    let was_sent = table
+        .slot_at_offset(before)
+        .and_then(|slot| table.sent_at(slot))
+        .is_some_and(|sent| sent < row);
+    let marks = [
+        (cause::COMMIT_TAKEN_FOR_LAST, commits.has(before, row)),
+        (cause::END_OF_LOG_COMMITTED, was_sent),
+    ];
+    Some(
+        marks.into_iter().filter(|(_, holds)| *holds).map(|(cause, _)| Fit::alone(cause)).collect(),
+    )
+}
+
+/// A position below the commit is an earlier commit, or none at all.
+pub(super) fn fits_behind(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
+    let Resumed { row, offset, commits, committed } = Resumed::of(ctx, example)?;
+    let proof = usize::try_from(*example.ops.first()?).ok()?;
+    let since = ctx.history.time(ctx.invoked(proof)?)?.saturating_sub(DEPOSED_NS);
+    let successor = ctx.around.nodes.successor(
+        OFFSETS,
+        since,
+        ctx.history.time(row)?.saturating_add(DEPOSED_NS),
+    );
+    let lags = successor
+        .map(|(_, term)| term.watermark.zip(term.start).is_some_and(|(known, end)| known < end));
+    let is_earlier = offset.is_none_or(|offset| offset == 0 || commits.has(offset, row));
+    // One past the end of the log is out of range, so the consumer starts over.
+    let table = ctx.index.key(ctx.key_named(example.key.as_deref()?)?);
+    let is_end = |range: Range| {
+        table
+            .slot_at_offset(range.high)
+            .and_then(|slot| table.writer(slot))
+            .is_none_or(|written| written > proof)
+    };
+    let marks = [
+        (cause::OLDER_COMMIT_ANSWERED, is_earlier),
+        (cause::NEW_COORDINATOR_BEHIND, is_earlier && lags == Some(true)),
+        (cause::COMMITS_LOST_WITH_COORDINATOR, is_earlier && lags == Some(false)),
+        (cause::COMMIT_TAKEN_FOR_LAST, offset == Some(0) && committed.is_some_and(is_end)),
+    ];
+    Some(
+        marks.into_iter().filter(|(_, holds)| *holds).map(|(cause, _)| Fit::alone(cause)).collect(),
+    )
+}
+
+/// A member that a rebalance did not wait for may since have heard of it, or have been silent.
+pub(super) fn fits_replaced(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
+    let given = usize::try_from(*example.ops.first()?).ok()?;
+    let was_given = ctx
+        .observed()
+        .assignments
+        .iter()
+        .any(|one| one.row == given && Some(&one.key) == example.key.as_ref());
+    was_given.then(|| vec![Fit::alone(cause::REBALANCE_DID_NOT_WAIT)])
 }

@@ -6,10 +6,11 @@
 
 use super::Proof;
 use super::chain::{self, elected};
+use super::provers::Fit;
 use crate::facts::Context;
 use crate::finding::{Link, Step};
 use crate::names::cause;
-use crate::observations::{Ends, FIGURES, LEADER_EPOCH, Term};
+use crate::observations::{Ends, FIGURES, LEADER_EPOCH, Op, Term};
 use crate::report::Example;
 
 /// Proves why the later of the example's two responses had a lower offset.
@@ -68,4 +69,22 @@ pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     links.extend(chain::faults(ctx, replied.min(term.time), answered));
     links.push(elected(ctx, term, ""));
     Some(Proof::new(cause, why, name.to_owned(), links))
+}
+
+/// An answer soon after a change of leaders may have come from either of them.
+pub(super) fn fits(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
+    /// How long after an election is seen a leader may be behind, and how long before that it may answer.
+    const AFTER_NS: i64 = 10_000_000_000;
+    const BEFORE_NS: i64 = 1_000_000_000;
+    let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
+    let asked =
+        rows.rfind(|row| matches!(ctx.history.op(*row), Op::ListOffsets | Op::OffsetsForTimes))?;
+    let (time, terms) =
+        (ctx.history.time(asked)?, &ctx.around.nodes.of(example.key.as_deref()?)?.terms);
+    let is_near = terms
+        .iter()
+        .skip(1)
+        .any(|term| (-BEFORE_NS..AFTER_NS).contains(&time.saturating_sub(term.time)));
+    (is_near && prove(ctx, example).is_none())
+        .then(|| [cause::DEPOSED_LEADER_ANSWERS, cause::NEW_LEADER_BEHIND].map(Fit::alone).into())
 }

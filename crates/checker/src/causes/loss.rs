@@ -7,9 +7,11 @@
 //! was deleted with the start of the log. A leader that deletes its whole log needs no successor.
 
 use super::chain::{self, cut, elected, operation};
-use super::{Proof, slots};
+use super::{Proof, record_of, slots};
+use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
+use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
 use crate::names::cause;
 use crate::observations::{Effect, Fault, Happened, Replicas, Term};
@@ -43,6 +45,22 @@ enum Lack<'r> {
     Cut(&'r Happened),
     /// The node never had the record.
     Never,
+}
+
+/// Proves why a value left the example's offset.
+pub(super) fn of_example(
+    ctx: &Context<'_>,
+    seen: &Observations,
+    example: &Example,
+) -> Option<Proof> {
+    let (key, offset) = (ctx.key_named(example.key.as_deref()?)?, example.offset?);
+    // A case about one record is not explained by the loss of another that had its offset before.
+    let own = record_of(ctx, example)
+        .filter(|_| details::values(example).is_none())
+        .map(|(_, slot)| vec![slot]);
+    own.unwrap_or_else(|| slots(ctx, key, offset, example.value.as_ref()))
+        .into_iter()
+        .find_map(|slot| prove(ctx, seen, (key, offset, slot)))
 }
 
 /// Proves why this value is not at this offset any more.
@@ -88,7 +106,63 @@ fn prove_before(
     };
     links.push(first_promise(ctx, &record, term));
     links.extend(instead);
-    Some(Proof::new(cause, why, record.name, links))
+    let mut lost = vec![(slot, offset)];
+    // Whether a record was acknowledged or only served is a matter of each.
+    lost.extend(
+        successor
+            .filter(|_| cause != cause::SERVED_UNCOMMITTED)
+            .into_iter()
+            .flat_map(|next| cut_with(ctx, &record, term, next)),
+    );
+    let mut reach = Vec::from_iter(lost.into_iter().flat_map(|(slot, offset)| {
+        [Damage::Missing, Damage::Misplaced]
+            .map(|damage| Reach::record(ctx, damage, key, slot, offset))
+    }));
+    if matches!(cause, cause::RETENTION | cause::BEGINNING_DELETED) {
+        reach.extend(deleted_with(replicas, &record));
+    }
+    Some(Proof::new(cause, why, record.name, links).reaching(reach))
+}
+
+/// The records around this one that the same leader had written, and that its successor lacked too.
+fn cut_with(ctx: &Context<'_>, record: &Record, term: &Term, next: &Term) -> Vec<(Slot, i64)> {
+    let table = ctx.index.key(record.key);
+    let seen_at = |slot: Slot| {
+        let answered = table
+            .writer(slot)
+            .filter(|row| ctx.is_ok(*row))
+            .and_then(|row| ctx.answered_at(row, record.key, slot));
+        answered
+            .into_iter()
+            .chain(table.first_read(slot).and_then(|row| ctx.history.time(row)))
+            .min()
+            .unwrap_or(i64::MAX)
+    };
+    let lost = |place: u32| {
+        let (offset, all) = (table.offset_at(place), table.values_at(place));
+        // A leader that was cut off may still have answered after the election.
+        let is_old = |slot: &&Slot| {
+            (term.time..=next.time).contains(&seen_at(**slot))
+                || (all.len() > 1 && seen_at(**slot) >= term.time)
+        };
+        let slot = all.iter().filter(is_old).min_by_key(|slot| seen_at(**slot))?;
+        (Some(offset) >= next.start.max(term.start)).then_some((*slot, offset))
+    };
+    let (own, end) = (table.index_from(record.offset), table.index_from(i64::MAX));
+    (0..own).rev().map_while(lost).chain((own + 1..end).map_while(lost)).collect()
+}
+
+/// The offsets that were deleted from the start of a log together with this record.
+fn deleted_with(replicas: &Replicas, record: &Record) -> Option<Reach> {
+    let starts = || {
+        replicas.steps.iter().filter_map(|one| match one.step {
+            ReplicaStep::BeginningMoved { to } => Some((one.time, to)),
+            _ => None,
+        })
+    };
+    let (_, end) = starts().find(|(time, to)| *time > record.time && *to > record.offset)?;
+    let first = starts().map(|(_, to)| to).filter(|to| *to <= record.offset).max();
+    Some(Reach::offsets(Damage::Missing, first.unwrap_or(0), end - 1))
 }
 
 /// Whether another record was at this offset before it, and before that election. Then this one may be the new leader's own,
@@ -135,7 +209,14 @@ pub(super) fn discarded(
     links.extend(chain::of_example(ctx, example).into_iter().filter(is_proof));
     let record = Record { key, name, offset, slot, row, time, acknowledged: true };
     links.push(first_promise(ctx, &record, term));
-    Some(Proof::new(cause::TOPIC_FORGOTTEN, why, record.name, links))
+    let gone = cut_with(ctx, &record, term, &Term { time: at, start: None, ..term.clone() })
+        .into_iter()
+        .chain([(slot, offset)]);
+    let reach = gone.flat_map(|(slot, offset)| {
+        [Damage::Missing, Damage::Misplaced]
+            .map(|damage| Reach::record(ctx, damage, key, slot, offset))
+    });
+    Some(Proof::new(cause::TOPIC_FORGOTTEN, why, record.name, links).reaching(reach))
 }
 
 type Why = (&'static str, String, Vec<Link>);

@@ -7,13 +7,15 @@
 
 use super::Proof;
 use super::chain::did;
+use super::provers::Fit;
 use crate::facts::Context;
 use crate::facts::questions::Question;
+use crate::facts::reach::{Damage, Reach};
 use crate::facts::walk::Gap;
 use crate::finding::Step;
-use crate::names;
 use crate::names::cause;
 use crate::observations::{Message, Renumber};
+use crate::report::Example;
 use perjury_history::{F, KeyId, Process, ReplicaStep};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -26,16 +28,6 @@ const INDEX_RECORDS: u32 = 16;
 
 /// How many offsets of one gap in a poll are examined.
 const PLACES_MAX: u32 = 64;
-
-/// The anomalies that skipped records appear as.
-pub(super) const PASSED_OVER: [&str; 6] = [
-    names::LOST_WRITE,
-    names::TRUNCATED_LOG,
-    names::STALE_READ,
-    names::RESURRECTED_WRITE,
-    names::POLL_SKIP,
-    names::INT_POLL_SKIP,
-];
 
 /// A record that was acknowledged and read, and that a poll went past while its leader had it.
 #[derive(Serialize, Deserialize)]
@@ -90,6 +82,27 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
     let case = new.filter(|_| is_scattered)?;
     let why = "Consumers that had caught up and were waiting received only the newest records, not those from their position on.";
     Some(proof(ctx, &case, cause::WAITING_FETCH_SKIPS, why))
+}
+
+/// A poll left out a record that another one returned, so the log had it. That accounts for all that the poll left out with it.
+pub(super) fn fits(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
+    let table = ctx.index.key(ctx.key_named(example.key.as_deref()?)?);
+    let own = table.index_from(example.offset?);
+    let places = match crate::details::skipped(example) {
+        Some(count) => own.checked_sub(count)?..own,
+        None => own..(own + 1).min(table.index_from(i64::MAX)),
+    };
+    places.clone().find(|place| table.was_polled(table.picked_at(*place)))?;
+    let reach = vec![Reach::offsets(
+        Damage::Missing,
+        table.offset_at(places.start),
+        table.offset_at(places.end - 1),
+    )];
+    Some(
+        [cause::FETCH_BEGINS_TOO_LATE, cause::WAITING_FETCH_SKIPS]
+            .map(|cause| Fit { cause, reach: reach.clone() })
+            .into(),
+    )
 }
 
 fn proof(ctx: &Context<'_>, case: &Case, cause: &'static str, why: &str) -> Proof {

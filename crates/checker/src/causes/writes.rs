@@ -6,9 +6,11 @@
 //! computed.
 
 use super::chain::{did, operation, who};
-use super::{Proof, slots};
+use super::provers::Fit;
+use super::{Proof, own_record, record_of, slots};
 use crate::facts::Context;
 use crate::facts::index::Slot;
+use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
 use crate::names::cause;
 use crate::observations::Term;
@@ -75,9 +77,26 @@ pub(super) fn left_out(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let value = |(slot, _): &(Slot, _)| ctx.value(ctx.index.key(key), *slot);
     let at = sent.records.iter().position(|r| Some(value(r)) == example.value)?;
     match sent.records[at] {
-        (slot, Some(offset)) => out_of_batch(&sent, slot, offset),
+        (slot, Some(offset)) => Some(out_of_batch(&sent, slot, offset)?.reaching(own_record(
+            ctx,
+            example,
+            Damage::Missing,
+        ))),
         (slot, None) => whole_batch(&sent, slot, &sent.records[at + 1..]),
     }
+}
+
+/// A record that was acknowledged without an offset, or that is missing behind one that was sent with it, whatever follows it.
+pub(super) fn fits(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
+    let (key, slot) = record_of(ctx, example)?;
+    let Some(offset) = example.offset else {
+        return Some(vec![Fit::alone(cause::MISSING_BATCH_ACCEPTED)]);
+    };
+    let table = ctx.index.key(key);
+    let before = table.slot_at_offset(offset.checked_sub(1)?)?;
+    let reach = Vec::from_iter(own_record(ctx, example, Damage::Missing));
+    (table.writer(before) == table.writer(slot) && table.was_polled(before))
+        .then(|| vec![Fit { cause: cause::BATCH_WRITTEN_IN_PART, reach }])
 }
 
 /// The record is missing between two that were read, of which the first was sent with it.
@@ -148,7 +167,9 @@ pub(super) fn reordered(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     );
     let chain =
         vec![sent.link(node, first.0, Some(first.1)), next.link(node, second.0, Some(second.1))];
-    Some(sent.proof(cause::BATCHES_REORDERED, why, chain))
+    Some(sent.proof(cause::BATCHES_REORDERED, why, chain).reaching(
+        [first.1, second.1].map(|offset| Reach::offsets(Damage::Misplaced, offset, offset)),
+    ))
 }
 
 /// Proves that a record was changed by the leader that wrote it.
@@ -165,5 +186,8 @@ pub(super) fn changed(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let acknowledged = did(ctx, Step::Acknowledged, sent, Some(node), done);
     let done = format!("received other bytes at offset {offset}, under a valid checksum");
     let read = did(ctx, Step::Read, poll, None, done);
-    Some(Proof::new(cause::RECORD_CHANGED_BY_LEADER, why, name, vec![acknowledged, read]))
+    Some(
+        Proof::new(cause::RECORD_CHANGED_BY_LEADER, why, name, vec![acknowledged, read])
+            .reaching([Reach::offsets(Damage::Exposed, offset, offset)]),
+    )
 }

@@ -105,7 +105,7 @@ impl Context<'_> {
     }
 
     /// The places between the two records of a jump.
-    fn between(&self, jump: &Jump) -> Range<u32> {
+    pub(crate) fn between(&self, jump: &Jump) -> Range<u32> {
         let key = self.index.key(jump.key);
         match (jump.from.1, jump.to.1) {
             (Some(a), Some(b)) => key.index_from(a.saturating_add(1))..key.index_from(b),

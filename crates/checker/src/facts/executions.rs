@@ -15,7 +15,7 @@ use perjury_spec::moves::{OLDER_RECORD, UNCLEAN_ELECTION};
 use perjury_spec::trace::Request;
 use perjury_spec::{Decision, Move, Refutation, Trace};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, OnceLock};
 
 /// The memory of a search for each record of its trace, which has one for the send and one for each poll.
@@ -58,7 +58,6 @@ pub(crate) type Refutations = Vec<(KeyId, Result<Refutation, Unsearched>)>;
 pub(super) struct Executions {
     polled: OnceLock<Vec<u64>>,
     opinions: Mutex<BTreeMap<KeyId, Opinion>>,
-    refutations: OnceLock<Refutations>,
 }
 
 /// The steps that a search of this trace may take.
@@ -113,24 +112,22 @@ impl Context<'_> {
         all.clone()
     }
 
-    /// Searches every topic-partition, with all that the history leaves open permitting what it can.
-    pub(crate) fn refutations(&self) -> &Refutations {
-        self.executions.refutations.get_or_init(|| {
-            let used = self.index.keys().filter(|(_, key)| key.slots().len() > 0);
-            let mut all = Vec::new();
-            self.each_trace(
-                &Vec::from_iter(used.map(|(id, _)| id)),
-                Reading::Lenient,
-                &mut |id, trace| match trace.map(|trace| perjury_spec::refute(trace, budget(trace)))
-                {
-                    Ok(Decision::Illegal(refutation)) => all.push((id, Ok(refutation))),
-                    Ok(Decision::Undecided) => all.push((id, Err(Unsearched::OverBudget))),
-                    Ok(_) => {}
-                    Err(why) => all.push((id, Err(why))),
-                },
-            );
-            all
-        })
+    /// Searches every other topic-partition, with all that the history leaves open permitting what it can.
+    pub(crate) fn refutations(&self, accused: &BTreeSet<KeyId>) -> Refutations {
+        let used =
+            self.index.keys().filter(|(id, key)| key.slots().len() > 0 && !accused.contains(id));
+        let mut all = Vec::new();
+        self.each_trace(
+            &Vec::from_iter(used.map(|(id, _)| id)),
+            Reading::Lenient,
+            &mut |id, trace| match trace.map(|trace| perjury_spec::refute(trace, budget(trace))) {
+                Ok(Decision::Illegal(refutation)) => all.push((id, Ok(refutation))),
+                Ok(Decision::Undecided) => all.push((id, Err(Unsearched::OverBudget))),
+                Ok(_) => {}
+                Err(why) => all.push((id, Err(why))),
+            },
+        );
+        all
     }
 
     /// The setting of consumers that the history leaves open. Perjury's are never reset behind its back.

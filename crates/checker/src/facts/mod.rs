@@ -24,6 +24,7 @@ pub(crate) mod premises;
 mod producers;
 pub(crate) mod promises;
 pub(crate) mod questions;
+pub(crate) mod reach;
 pub(crate) mod removals;
 pub(crate) mod retention;
 pub(crate) mod risks;
@@ -94,6 +95,10 @@ pub(crate) struct Context<'a> {
     pub(crate) overall: Overall,
     /// What the operations in examples did across all shards, as text, by row. An unsharded history computes that on demand.
     pub(crate) described: Mutex<BTreeMap<usize, String>>,
+    /// Set while a detector is run again for the search for causes.
+    pub(crate) sorting: Mutex<Option<reach::Sorting>>,
+    /// Whether consumers received most aborted records, for the topic-partitions about which a proof has asked.
+    pub(crate) serves_aborted: Mutex<BTreeMap<KeyId, bool>>,
     lost: OnceLock<Vec<Lost>>,
     lost_tails: OnceLock<Vec<LostTail>>,
     lost_last_values: OnceLock<Vec<LostLastValue>>,
@@ -210,6 +215,8 @@ impl<'a> Context<'a> {
             clocks: Clocks::of(history, options.contract),
             overall,
             described: Mutex::default(),
+            sorting: Mutex::default(),
+            serves_aborted: Mutex::default(),
             lost: OnceLock::new(),
             lost_tails: OnceLock::new(),
             passed: OnceLock::new(),

@@ -2,7 +2,7 @@
 //!
 //! An outage ends with the acknowledgement of a record. It began with the acknowledgement before that if a record was waiting then, and
 //! else with the next send. If nobody tried for longer than sends had been failing, it ends with the last failure instead. A record of a
-//! transaction waits until the commit.
+//! transaction waits until the commit. A record counts as waiting only until a later one overtakes it.
 
 use super::Context;
 use super::index::is_partly_answered;
@@ -35,7 +35,9 @@ impl Outage {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct Wait {
     ended: i64,
+    /// Since when it shows that the topic-partition took no write.
     began: i64,
+    sent: i64,
     /// Tells equal waits apart in the same way in every window.
     number: usize,
     is_acknowledged: bool,
@@ -67,6 +69,7 @@ pub(crate) const OUTAGES: Question<(), Outages> = Question::new("outages", |ctx,
     for (id, mut waits) in (0..).map(KeyId).zip(waits(ctx)) {
         if !ctx.around.is_deleted(ctx.history.key(id)) {
             waits.sort_unstable();
+            end_overtaken(&mut waits);
             all.add(ctx.around, id, &waits);
         }
     }
@@ -168,7 +171,7 @@ impl Outages {
                 None => self.note(around, id, began, last.ended),
             }
             if last.is_acknowledged {
-                let period = self.period(last.began);
+                let period = self.period(last.sent);
                 self.first[period] = self.first[period].min(last.ended);
                 if let Some(firsts) = &mut firsts {
                     firsts.pop_if(|(at, _)| *at == period);
@@ -195,6 +198,28 @@ impl Outages {
             self.first_by_key.entry(id).or_default().extend(firsts);
         }
     }
+}
+
+/// Passes the wait of a record on to the first that overtook it. From then on it was stuck for a reason of its own.
+fn end_overtaken(waits: &mut Vec<Wait>) {
+    // The positions of the acknowledged records that were sent later than all before them.
+    let (mut leading, mut kept) = (Vec::<usize>::new(), 0);
+    for at in 0..waits.len() {
+        let mut wait = waits[at];
+        if leading.last().is_some_and(|last| waits[*last].sent > wait.sent) {
+            let first = leading[leading.partition_point(|other| waits[*other].sent <= wait.sent)];
+            waits[first].began = waits[first].began.min(wait.sent);
+            wait.began = wait.ended;
+            if !wait.is_acknowledged {
+                continue;
+            }
+        } else if wait.is_acknowledged {
+            leading.push(kept);
+        }
+        waits[kept] = wait;
+        kept += 1;
+    }
+    waits.truncate(kept);
 }
 
 /// The waits of this shard's topic-partitions, by their ids.
@@ -261,7 +286,14 @@ fn each_wait(history: &Recording<'_>, row: usize, mut each: impl FnMut(KeyId, Wa
             .map_or(completed, |at| at.max(began).min(completed));
         each(
             key,
-            Wait { ended, began, number, is_acknowledged: is_ok && (done || !is_partly), is_away },
+            Wait {
+                ended,
+                began,
+                sent: began,
+                number,
+                is_acknowledged: is_ok && (done || !is_partly),
+                is_away,
+            },
         );
     }
 }

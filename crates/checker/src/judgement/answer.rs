@@ -12,7 +12,7 @@ use crate::phrases::{OF_LOSS, duplicated, lost, tone};
 use crate::report::{Judgement, Report};
 use crate::words;
 use perjury_history::Acks;
-use perjury_report::catalogue::published::Published;
+use perjury_report::harm::{self, Harm};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -203,10 +203,16 @@ pub(crate) fn write(
 
 /// What others have published about the cause of the worst finding.
 fn published(report: &Report) -> Option<String> {
-    Some(Published::of(report.findings.first()?.cause.as_deref()?)?.to_string())
+    harm::remedy(report, report.findings.first()?)
 }
 
 fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> {
+    let harm = report
+        .findings
+        .iter()
+        .filter_map(|one| Harm::of(report, one))
+        .fold(Harm::default(), Harm::and);
+    let fates = &Fates { lost: fates.lost.saturating_sub(harm.deleted_keys_returned), ..*fates };
     let Fates { acknowledged, present, lost, removed, undetermined, duplicated, .. } = *fates;
     if acknowledged == 0 {
         return vec!["No record was acknowledged.".into()];
@@ -222,7 +228,7 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
     if lost > 0 {
         let clause = allowed.lost.clause(lost, OF_LOSS.into_iter().any(violates));
         said.push(format!("{}{clause}.", some(lost, "was lost", "were lost")));
-        said.extend(already_read(fates));
+        said.extend(already_read(fates).filter(|_| harm.deleted_keys_returned == 0));
     }
     if duplicated > 0 {
         let clause = allowed.duplicated.clause(duplicated, violates(names::DUPLICATE));
@@ -230,7 +236,14 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
             some(duplicated, "is in the log more than once", "are in the log more than once");
         said.push(format!("{twice}{clause}."));
     }
-    if said.is_empty() {
+    // Two outputs of one input are two records, which a ledger does not count as a duplicate.
+    let is_intact =
+        said.is_empty() && harm.deleted_keys_returned + harm.inputs_processed_twice == 0;
+    said.extend(harm.sentences());
+    if harm.deleted_keys_returned > 0 {
+        said.push("Consumers receive the deleted values again, and the ledger counts the tombstones as lost.".into());
+    }
+    if is_intact {
         said.push(match (undetermined, acknowledged) {
             (0, 1) => "The one acknowledged record was neither lost nor duplicated.".into(),
             (0, _) => format!("None of the {all} was lost or duplicated."),

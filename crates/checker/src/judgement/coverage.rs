@@ -57,6 +57,23 @@ pub(crate) struct CoverageCheck {
 }
 
 impl CoverageCheck {
+    /// A watch is valid only if it accounts for every record.
+    pub(crate) fn of_watch(
+        &mut self,
+        around: &FaultTimeline,
+        ledger: Option<&crate::ledger::Ledger>,
+    ) {
+        if around.is_watch
+            && self.reasons.is_empty()
+            && ledger.is_none_or(|all| all.fates.undetermined > 0)
+        {
+            self.reason(
+                "final-read-incomplete",
+                "The final read does not account for every acknowledged record.",
+            );
+        }
+    }
+
     /// The result of an [`attempt`]. A panic becomes the reason `checker-panic`.
     pub(crate) fn noted<T>(&mut self, what: &str, done: Result<T, String>) -> Option<T> {
         let message =

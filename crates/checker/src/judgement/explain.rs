@@ -6,11 +6,12 @@ use crate::ledger::Fates;
 use crate::names;
 use crate::observations::FaultTimeline;
 use crate::phrases::{
-    Told, broken_clause, configuration, counted, counted_together, follows, is_about_loss, place,
-    proved, qualified, told, unknown_headline, violations,
+    broken_clause, configuration, counted, counted_together, is_about_loss, lost, place, proved,
+    qualified, told, unknown_headline,
 };
 use crate::report::{Report, Verdict};
 use crate::words;
+use perjury_report::harm::{self, Harm, Part};
 
 /// What the sentences are made of.
 pub(crate) struct SummaryWriter<'a> {
@@ -43,8 +44,8 @@ impl SummaryWriter<'_> {
     }
 
     fn invalid_headline(&self, report: &Report) -> String {
-        let found = violations(report);
-        let Some((entry, anomaly)) = found.first() else {
+        let found = harm::parts(report);
+        let Some(Part { entry, cases: anomaly, finding }) = found.first() else {
             return "INVALID".into();
         };
         let what = counted(report, entry, anomaly);
@@ -68,23 +69,39 @@ impl SummaryWriter<'_> {
         let mut parts = vec!["INVALID".to_owned(), what];
         // Whatever broke, the headline says what became of the records.
         let mut unsaid = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
-        match told(report, entry) {
-            Some((Told::Lost, _)) => unsaid.lost = 0,
-            Some((Told::Duplicated, _)) => unsaid.duplicated = 0,
-            None => {}
+        unsaid.lost =
+            unsaid.lost.saturating_sub(Harm::total(report, |harm| harm.deleted_keys_returned));
+        let own = Harm::of(report, finding).map_or(unsaid.lost, |harm| harm.records_lost);
+        let is_loss = is_about_loss(report, entry.name);
+        if is_loss && (own == unsaid.lost || told(report, entry).is_some()) {
+            unsaid.lost = 0;
+        } else if own < unsaid.lost && (is_loss || finding.cause.is_some()) {
+            parts.push(format!("{} in the whole run", lost(&unsaid)));
+            unsaid.lost = 0;
+        }
+        if entry.name == names::DUPLICATE {
+            unsaid.duplicated = 0;
         }
         parts.extend(self.allowances.damage(&unsaid));
         parts.push(self.terms(report));
         parts.push(format!("violates {}", self.promise(report, entry)));
-        let is_news = |other: &Entry| {
-            let is_said = (unsaid.lost > 0 && is_about_loss(report, other.name))
-                || (unsaid.duplicated > 0 && other.name == names::DUPLICATE);
-            let earlier = found.iter().take_while(|(one, _)| one.name != other.name);
-            !is_said && !earlier.into_iter().any(|(one, _)| follows(report, one.name, other.name))
+        let is_news = |(at, other): &(usize, &Part<'_>)| {
+            let is_said = (unsaid.lost > 0
+                && finding.cause.is_none()
+                && is_about_loss(report, other.entry.name))
+                || (unsaid.duplicated > 0 && other.entry.name == names::DUPLICATE);
+            !is_said && !found[..*at].iter().any(|earlier| other.follows(report, earlier))
         };
-        let others: Vec<_> = found[1..].iter().copied().filter(|(e, _)| is_news(e)).collect();
+        let others = found.iter().enumerate().skip(1).filter(is_news).map(|(_, other)| other);
+        let others = match report.ledger {
+            Some(_) => others.filter_map(|one| harm::title(report, one.finding)).collect(),
+            None => counted_together(
+                report,
+                &Vec::from_iter(others.map(|one| (one.entry, &*one.cases))),
+            ),
+        };
         if !others.is_empty() {
-            parts.push(format!("also: {}", words::clauses(&counted_together(report, &others), 2)));
+            parts.push(format!("also: {}", words::clauses(&others, 2)));
         }
         parts.join(" · ")
     }

@@ -1,16 +1,17 @@
 //! The judged cases of one anomaly: exact counts, and the examples that tell most. Those of shards add up to those of the whole.
 
-use crate::cold::Order;
+use crate::cold::{Gather, Order};
 use crate::facts::excuse::{Need, Ruling};
 use crate::facts::executions::Unsearched;
 use crate::ledger::{Place, Spans};
 use crate::observations::{Message, Renumber};
 use crate::phrases::{places_of, ranked};
 use crate::report::{Example, Judgement};
+use crate::rules::Unit;
 use crate::rules::cases::{Cases, Extent, Grounds};
 use perjury_history::{History, KeyId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a case means for the verdict, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -56,13 +57,14 @@ pub(crate) struct Found {
 }
 
 impl Found {
-    /// Has all cases judged, and then the best `max` described.
-    pub(super) fn of(
+    /// Has all cases judged, and then the best `max` of each class described.
+    pub(super) fn by_class(
         mut cases: Cases<'_>,
         max: usize,
         judge: &mut dyn FnMut(&Grounds) -> Ruling,
-    ) -> Self {
-        let (mut found, mut rulings, mut best) = (Found::default(), Vec::new(), Vec::new());
+    ) -> BTreeMap<usize, Found> {
+        let (mut all, mut rulings, mut best) =
+            (BTreeMap::<usize, Found>::new(), Vec::new(), Vec::new());
         for (at, kind) in cases.0.iter_mut().enumerate() {
             for bulk in kind.bulks.drain(..) {
                 let (ruling, Grounds { key, excuse, .. }) = (judge(&bulk.grounds), bulk.grounds);
@@ -79,27 +81,58 @@ impl Found {
                         row: one.row,
                         key,
                     };
-                    best.push((rank, at, one, rulings.len()));
+                    best.push(((bulk.class, rank), at, one, rulings.len()));
                 }
                 rulings.push(ruling);
-                found.extents.push((standing, key, bulk.extent));
+                all.entry(bulk.class).or_default().extents.push((standing, key, bulk.extent));
             }
         }
         best.order_by(Ord::cmp);
-        best.truncate(max.max(1));
+        let classes = best.chunk_by(|a, b| a.0.0 == b.0.0);
+        let best = Vec::from_iter(classes.flat_map(|class| class.iter().take(max.max(1)).copied()));
         for (at, kind) in cases.0.into_iter().enumerate() {
             let own = || best.iter().filter(|(_, of, ..)| *of == at);
             let examples = (kind.tell)(&Vec::from_iter(own().map(|(_, _, one, _)| one.place)));
-            for (&(rank, .., ruling), example) in own().zip(examples) {
-                found.listed.push(Listed { rank, example, ruling: rulings[ruling].clone() });
+            for (&((class, rank), .., ruling), example) in own().zip(examples) {
+                all.entry(class).or_default().listed.push(Listed {
+                    rank,
+                    example,
+                    ruling: rulings[ruling].clone(),
+                });
             }
         }
-        found.listed.order_by_key(|one| one.rank);
-        found
+        all.values_mut().for_each(|found| found.listed.order_by_key(|one| one.rank));
+        all
+    }
+
+    /// The examples, each with its weight. In a sample that is the digest of its case.
+    pub(crate) fn sample(self) -> impl Iterator<Item = (i64, Example)> {
+        self.listed.into_iter().map(|one| (one.rank.weight, one.example))
+    }
+
+    pub(crate) fn extents(&self) -> impl Iterator<Item = (Option<KeyId>, &Extent)> {
+        self.extents.iter().map(|(_, key, extent)| (*key, extent))
+    }
+
+    /// What its violations harmed of one kind.
+    pub(crate) fn harmed(&self, unit: Unit) -> BTreeSet<i64> {
+        let all = self.extents.iter().filter(|(standing, ..)| *standing == Standing::Violation);
+        all.flat_map(|(.., extent)| &extent.harmed)
+            .filter(|one| one.0 == unit)
+            .map(|one| one.1)
+            .gather()
+    }
+
+    /// The topic-partitions of the cases that are not legal.
+    pub(super) fn accused(&self) -> impl Iterator<Item = KeyId> {
+        self.extents
+            .iter()
+            .filter(|(standing, ..)| *standing != Standing::Legal)
+            .filter_map(|(_, key, _)| *key)
     }
 
     /// These and the cases of another shard, with at most `max` examples.
-    pub(super) fn merge(mut self, other: Found, max: usize) -> Self {
+    pub(crate) fn merge(mut self, other: Found, max: usize) -> Self {
         self.extents.extend(other.extents);
         self.unsearched.extend(other.unsearched);
         self.listed.extend(other.listed);
@@ -112,11 +145,11 @@ impl Found {
         self.extents.iter().all(|(standing, ..)| *standing == Standing::Legal)
     }
 
-    pub(super) fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.extents.iter().map(|(.., extent)| extent.count).sum()
     }
 
-    pub(super) fn violations(&self) -> u64 {
+    pub(crate) fn violations(&self) -> u64 {
         let all = self.extents.iter().filter(|(standing, ..)| *standing == Standing::Violation);
         all.map(|(.., extent)| extent.count).sum()
     }
@@ -133,7 +166,7 @@ impl Found {
     }
 
     /// The places of the violations, or else of all cases; those with the most cases first. There are none unless each case has one.
-    pub(super) fn places(&self, history: &History) -> Vec<Place> {
+    pub(crate) fn places(&self, history: &History) -> Vec<Place> {
         let violations = self.violations();
         let wanted = if violations > 0 { violations } else { self.count() };
         if let Some(all) = usize::try_from(wanted).ok().and_then(|wanted| self.listed.get(..wanted))
@@ -146,7 +179,7 @@ impl Found {
                 by_key.entry(id).or_default().merge(extent.clone());
             }
         }
-        let place = |(id, Extent { count, located, offsets })| {
+        let place = |(id, Extent { count, located, offsets, .. })| {
             let offsets = if located == count { offsets } else { Spans::default() };
             Place { key: history.key(id).to_string(), count, offsets: offsets.into() }
         };

@@ -7,7 +7,8 @@ use crate::facts::excuse::{Excuse, Ruling};
 use crate::facts::executions::{self, Opinion, Unsearched};
 use crate::facts::promises::Promises;
 use crate::facts::questions::Question;
-use crate::observations::{Message, Renumber};
+use crate::facts::reach::Sorting;
+use crate::observations::{Message, Renumber, give_up, locked};
 use crate::options::Contract;
 use crate::par;
 use crate::report::Judgement::{Unspecified, Violation};
@@ -101,14 +102,37 @@ pub(crate) fn judged(
         }
         opinions.get(&id).cloned()
     };
-    let mut found = Found::of(cases, ctx.options.examples_max, &mut |grounds| {
+    let mut found = Found::by_class(cases, ctx.options.examples_max, &mut |grounds| {
         judge(ctx, rule, grounds, &mut opinion)
-    });
+    })
+    .remove(&0)
+    .unwrap_or_default();
     found.unsearched = unconfirmed;
     found
 }
 
-/// Whether the specification is to be asked about a history in which the rules find nothing.
+/// Finds and judges the cases of a rule once more, by their classes.
+pub(crate) fn sorted(
+    ctx: &Context<'_>,
+    rule: &Rule,
+    only_violations: bool,
+    sorting: Sorting,
+) -> BTreeMap<usize, Found> {
+    let sample = sorting.sample;
+    *locked(&ctx.sorting) = Some(sorting);
+    let cases = par::attempt(|| (rule.detect)(ctx));
+    *locked(&ctx.sorting) = None;
+    let mut cases = cases.unwrap_or_else(|panic| give_up(panic));
+    let opinions = opinions(ctx, [(rule, &cases)].into_iter());
+    let mut ruling = |case: &Grounds| judge(ctx, rule, case, &mut |id| opinions.get(&id).cloned());
+    for kind in &mut cases.0 {
+        kind.bulks.retain(|bulk| !only_violations || ruling(&bulk.grounds).judgement == Violation);
+        kind.weight = if sample.is_some() { 0 } else { kind.weight };
+    }
+    Found::by_class(cases, sample.unwrap_or(ctx.options.examples_max), &mut ruling)
+}
+
+/// Whether the specification is to be asked about the topic-partitions in which the rules find nothing.
 fn asks_specification(ctx: &Context<'_>) -> bool {
     executions::is_asked(ctx.options) && is_exercised(ctx, &impossible_answer::RULE)
 }
@@ -133,7 +157,7 @@ pub(super) fn running(ctx: &Context<'_>) -> Vec<&'static Rule> {
 pub(crate) struct Findings {
     /// Those of the [`running`] rules.
     pub(super) of_rules: Vec<Result<Found, String>>,
-    /// The impossible answers, if these rules have left nothing to report.
+    /// The impossible answers on the topic-partitions that these rules do not accuse.
     pub(super) impossible: Option<Result<Found, String>>,
 }
 
@@ -161,14 +185,16 @@ pub(crate) const FINDINGS: Question<(), Findings> = Question::new("findings", |c
         cases.and_then(|cases| par::attempt(|| judged(ctx, rule, cases, &opinions)))
     });
     let of_rules = Vec::from_iter(of_rules);
-    let is_clear = of_rules.iter().all(|found| found.as_ref().is_ok_and(Found::is_legal));
-    let impossible = (is_clear && asks_specification(ctx)).then(|| {
+    let accused = of_rules.iter().flatten().flat_map(Found::accused).collect();
+    let impossible = (of_rules.iter().all(Result::is_ok) && asks_specification(ctx)).then(|| {
         par::attempt(|| {
             let rule = impossible_answer::RULE;
-            let mut found = judged(ctx, &rule, (rule.detect)(ctx), &opinions);
-            found.unsearched.extend(
-                ctx.refutations().iter().filter_map(|(id, result)| Some((result.err()?, *id))),
-            );
+            let refutations = ctx.refutations(&accused);
+            let mut found =
+                judged(ctx, &rule, impossible_answer::cases(ctx, &refutations), &opinions);
+            found
+                .unsearched
+                .extend(refutations.iter().filter_map(|(id, result)| Some((result.err()?, *id))));
             found
         })
     });

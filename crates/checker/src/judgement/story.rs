@@ -5,12 +5,13 @@ use crate::catalogue::{self, Entry};
 use crate::names;
 use crate::options::Contract;
 use crate::phrases::{
-    OF_LOSS, configuration, counted, counted_cases, counted_together, follows, legal_if, place,
-    qualified, violations,
+    OF_LOSS, configuration, counted, counted_cases, counted_together, legal_if, place, qualified,
+    told,
 };
 use crate::report::{Anomaly, Judgement, Report, Sentence};
 use crate::words;
 use perjury_history::SubVia;
+use perjury_report::harm::{self, Part};
 
 /// Under which promise the violation would be legal, as a sentence.
 fn legal_under(report: &Report, entry: &Entry) -> String {
@@ -28,13 +29,13 @@ fn legal_under(report: &Report, entry: &Entry) -> String {
 }
 
 /// The sentence that counts these anomalies after an opening; none if there are none.
-fn listing(report: &Report, opening: &str, all: &[(&Entry, &Anomaly)]) -> Option<Sentence> {
-    let count = |(e, a): &(&Entry, &Anomaly)| {
+fn listing(report: &Report, opening: &str, all: &[&Part<'_>]) -> Option<Sentence> {
+    let count = |Part { entry: e, cases: a, .. }: &&Part<'_>| {
         format!("{} ({})", counted_cases(report, e, a.listed()), e.name)
     };
     let counts: Vec<String> = all.iter().map(count).collect();
     let ops =
-        all.iter().filter_map(|(_, a)| a.examples.first()).flat_map(|e| e.ops.iter().copied());
+        all.iter().filter_map(|one| one.cases.examples.first()).flat_map(|e| e.ops.iter().copied());
     let text = format!("{opening}: {}.", words::clauses(&counts, 4));
     (!all.is_empty()).then(|| Sentence { text, ops: ops.take(8).collect() })
 }
@@ -43,18 +44,17 @@ impl SummaryWriter<'_> {
     /// The verdict in three to eight sentences.
     pub(crate) fn story(&self, report: &Report) -> Vec<Sentence> {
         let mut story = vec![self.promised(report), self.done(report)];
-        let found = violations(report);
-        if let Some((entry, anomaly)) = found.first() {
+        let found = harm::parts(report);
+        if let Some(lead @ Part { entry, cases: anomaly, finding }) = found.first() {
             self.broken(entry, anomaly, report, &mut story);
             let (following, others): (Vec<_>, Vec<_>) =
-                found[1..].iter().copied().partition(|(e, _)| follows(report, entry.name, e.name));
+                found[1..].iter().partition(|other| other.follows(report, lead));
             story.extend(listing(report, "As a consequence", &following));
             story.extend(listing(report, "Besides", &others));
             let advice = entry.advice(report.contract.models.is_empty());
             let rule = format!("{} {}", anomaly.rule, legal_under(report, entry));
             story.push(Sentence { text: rule, ops: Vec::new() });
-            let proved =
-                report.findings.iter().find(|f| f.cause.is_some() && f.is_about(entry.name));
+            let proved = Some(finding).filter(|finding| finding.cause.is_some());
             story.push(match proved {
                 Some(finding) => {
                     let ops = finding.chain.iter().filter_map(|link| link.op).take(8).collect();
@@ -148,7 +148,9 @@ impl SummaryWriter<'_> {
             story.push(Sentence { text: first.sentence.clone(), ops: first.ops.clone() });
         }
         let all = counted(report, entry, anomaly);
-        if anomaly.listed() > 1 || all != counted_cases(report, entry, 1) {
+        if anomaly.listed() > 1
+            || (all != counted_cases(report, entry, 1) && told(report, entry).is_some())
+        {
             let ops =
                 anomaly.listed_examples().iter().skip(1).filter_map(|e| e.ops.first().copied());
             story.push(Sentence {

@@ -60,15 +60,18 @@ impl Entries<'_> {
         is_legal
     }
 
-    /// Enters what the specification says of a history that would be valid otherwise.
-    pub(crate) fn of_specification(&mut self, shards: Vec<Findings>) {
+    /// Enters what the specification says of the topic-partitions that no rule accuses. Only a history that `is_legal` so far has a note
+    /// about those that were not searched.
+    pub(crate) fn of_specification(&mut self, shards: Vec<Findings>, is_legal: bool) {
         let rule = &impossible_answer::RULE;
         let Some(found) =
             self.merged(rule, shards.into_iter().filter_map(|shard| shard.impossible))
         else {
             return;
         };
-        self.name_unsearched(&found.unsearched);
+        if is_legal {
+            self.name_unsearched(&found.unsearched);
+        }
         if found.count() > 0 {
             let verdict = self.enter(rule, rule.entry.name, found);
             self.report.analyses.insert(rule.entry.name.into(), verdict);

@@ -1,5 +1,6 @@
 //! Faults and cluster observations: the rows that are not from clients.
 
+use super::failures::Failures;
 use super::foreign::{Effect, ForeignFault, elects_unclean};
 use super::replicas::Nodes;
 use super::when::When;
@@ -240,6 +241,8 @@ pub(crate) struct FaultTimeline {
     pub(crate) beginnings: Vec<(usize, BTreeMap<String, i64>)>,
     /// What is known of the nodes and their replicas.
     pub(crate) nodes: Nodes,
+    /// The crashes of brokers, and the exceptions that they logged.
+    pub(crate) failures: Failures,
     /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
     deleted: BTreeMap<String, Option<usize>>,
     /// Before this row clients only prepared topics and groups.
@@ -291,6 +294,7 @@ impl FaultTimeline {
                 Some(Note::Run(note)) => all.run(i, time, note),
                 Some(Note::Cluster(note)) => {
                     all.nodes.see(i, time, &note);
+                    all.failures.see(i, &note, &all.faults);
                     all.cluster((i, time), note.seen, &mut leading);
                 }
                 None if history.process(i) == Some(Process::Nemesis) => {
@@ -330,7 +334,10 @@ impl FaultTimeline {
         }
         match note.phase {
             FaultPhase::Heal => self.faults[at].released_in = Some(row),
-            FaultPhase::Healed => self.faults[at].healed_in = Some(row),
+            FaultPhase::Healed => {
+                self.faults[at].healed_in = Some(row);
+                self.failures.healed(&self.faults[at].nodes, note.witnessed != Some(false));
+            }
             _ => {}
         }
         self.faults[at].goes_on(note, time, leading);
@@ -478,7 +485,10 @@ impl FaultTimeline {
             RunNote::RecorderError { message } => {
                 self.recorder_errors.push((i, or_unknown(message)));
             }
-            RunNote::Interrupted { reason } => self.interrupted = Some(or_unknown(reason)),
+            RunNote::Interrupted { reason } => {
+                self.interrupted = Some(or_unknown(reason));
+                self.failures.is_running = false;
+            }
             RunNote::FinalReads(FinalReads::Begin) => {
                 self.final_read = Some(FinalRead { begin: i, ..FinalRead::default() });
             }
@@ -497,7 +507,10 @@ impl FaultTimeline {
                 let ns = i64::try_from(ms).unwrap_or(i64::MAX).saturating_mul(1_000_000);
                 self.stalls.extend(time.map(|end| (end.saturating_sub(ns), end)));
             }
-            RunNote::Phase { phase, .. } => self.is_done = phase == RunPhase::Done,
+            RunNote::Phase { phase, .. } => {
+                self.is_done = phase == RunPhase::Done;
+                self.failures.is_running = !self.is_done && self.interrupted.is_none();
+            }
             RunNote::FailFast { .. } | RunNote::Goals { .. } => {}
         }
     }

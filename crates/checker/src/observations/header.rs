@@ -6,6 +6,7 @@ use crate::options::Budgets;
 use perjury_history::{
     Configuration, Format, History, PROCESSES, Part, SHRUNK_FROM, Shard, formats,
 };
+use perjury_report::catalogue::published::{JAVA, LIBRDKAFKA, System};
 use serde_json::Value;
 
 /// Who wrote a history. What it guarantees is in its claims; this says how its clients behave, and what its format can show.
@@ -74,6 +75,27 @@ impl Recording<'_> {
     /// Whether its faults were only observed, and none was asked for.
     pub(crate) fn is_watch(&self) -> bool {
         self.recorder == Recorder::Perjury && self.header.plan["watch"].is_object()
+    }
+
+    /// Whether its recorder started the brokers, and so saw how each of them ended.
+    pub(crate) fn has_broker_processes(&self) -> bool {
+        !self.is_watch() && self.has(|f| f.as_str() == "node-started")
+    }
+
+    /// The brokers and the client that were tested, as far as the header names them.
+    pub(crate) fn system(&self) -> System<'_> {
+        let version = |name: &str| self.header.versions.get(name).and_then(Value::as_str);
+        let is_kafka = self.header.cluster["driver"] == "kafka";
+        let named =
+            self.header.plan["client_library"].as_str().and_then(|both| both.rsplit_once(' '));
+        // Perjury itself links librdkafka, whichever client it tests.
+        let listed =
+            || [JAVA, LIBRDKAFKA].into_iter().find_map(|name| Some((name, version(name)?)));
+        System {
+            kafka: version("kafka")
+                .or(self.header.cluster["version"].as_str().filter(|_| is_kafka)),
+            client: named.or_else(listed),
+        }
     }
 
     /// What the plan demands as `coverage_min`.

@@ -11,6 +11,7 @@ mod clocks;
 mod commits;
 mod deliveries;
 mod errors;
+mod failures;
 mod faults;
 mod fields;
 mod foreign;
@@ -38,6 +39,7 @@ pub(crate) use deliveries::{Acknowledged, Delivery};
 pub(crate) use errors::{
     ends_producer, has_failed, leaves_open, says_batch_expired, says_transaction_ended,
 };
+pub(crate) use failures::{Crash, Exception};
 pub(crate) use faults::{Described, Fault, FaultTimeline, FinalRead};
 pub(crate) use fields::{Field, RecordKey};
 pub(crate) use foreign::{Effect, corrupts};

@@ -233,6 +233,11 @@ impl Nodes {
         self.partitions.values().flat_map(|of| &of.terms).any(|term| term.start.is_some())
     }
 
+    /// Whether any node deleted the logs of a topic that it did not know.
+    pub(crate) fn discarded(&self) -> bool {
+        self.partitions.values().any(|of| !of.discards.is_empty())
+    }
+
     /// The nodes whose processes were seen, ascending.
     pub(crate) fn ids(&self) -> impl Iterator<Item = i32> + '_ {
         self.lives.keys().copied()

@@ -5,7 +5,7 @@
 //! From the outages of all topic-partitions (see `facts::outages`): the longest around each fault, and the longest of all.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -25,6 +25,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

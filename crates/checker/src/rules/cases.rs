@@ -1,17 +1,20 @@
 //! Cases as data. A history may have one for each record, so those that agree in all that the judge looks at are kept as a count with
 //! ranges of offsets. No sentence is written until they have been judged.
 
+use super::about::{About, Unit};
 use super::descriptor::{Clock, Confirmation, Rule};
 use crate::facts::excuse::Excuse;
+use crate::facts::reach::{Sorting, Subject};
 use crate::facts::risks::Rows;
 use crate::facts::terms::Terms;
 use crate::facts::{At, Context};
 use crate::ledger::Spans;
+use crate::observations::locked;
 use crate::report::Example;
 use perjury_history::KeyId;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
-use std::collections::BinaryHeap;
+use std::collections::{BTreeSet, BinaryHeap};
 
 /// One occurrence of an anomaly.
 #[derive(Debug, Clone, Copy)]
@@ -20,6 +23,8 @@ pub(crate) struct Case<'a> {
     /// The rows of the operations that show it.
     pub(super) rows: &'a [usize],
     pub(super) offset: Option<i64>,
+    pub(super) about: About<'a>,
+    harms: &'a [(Unit, i64)],
     /// A row before these that it rests on, and one after them.
     since: usize,
     until: usize,
@@ -35,6 +40,8 @@ impl<'a> Case<'a> {
             at,
             rows,
             offset: None,
+            about: About::Place,
+            harms: &[],
             since: usize::MAX,
             until: 0,
             excuse: None,
@@ -51,6 +58,16 @@ impl<'a> Case<'a> {
     /// With the offset that its example would name.
     pub(super) fn offset(self, offset: Option<i64>) -> Self {
         Case { offset, ..self }
+    }
+
+    /// With the records whose cause is also its own.
+    pub(super) fn about(self, about: About<'a>) -> Self {
+        Case { about, ..self }
+    }
+
+    /// With what it harmed, each with a number that tells it from others of its kind.
+    pub(super) fn harming(self, harms: &'a [(Unit, i64)]) -> Self {
+        Case { harms, ..self }
     }
 
     /// With what its own operations say in its defence.
@@ -138,9 +155,24 @@ pub(crate) struct Extent {
     /// How many of them have an offset.
     pub(crate) located: u64,
     pub(crate) offsets: Spans,
+    /// The offsets and the whole transactions that they are about, and what they harmed. Only a [`Sorting`] collects these.
+    pub(crate) records: Spans,
+    pub(crate) transactions: Vec<usize>,
+    pub(crate) harmed: BTreeSet<(Unit, i64)>,
 }
 
 impl Extent {
+    fn note(&mut self, case: &Case<'_>, subject: Subject) {
+        let offsets =
+            if let About::Either(both) = case.about { both } else { [subject.offset, None] };
+        offsets.into_iter().flatten().for_each(|offset| self.records.add(offset));
+        self.transactions.extend(
+            subject.writer.filter(|_| matches!(case.about, About::Transaction(_) | About::Torn(_))),
+        );
+        self.harmed.extend(case.harms);
+    }
+
+    /// Adds the count and the offsets of another.
     pub(crate) fn merge(&mut self, other: Extent) {
         self.count += other.count;
         self.located += other.located;
@@ -162,6 +194,8 @@ pub(crate) struct Candidate {
 /// The cases that have the same grounds.
 pub(crate) struct Bulk {
     pub(crate) grounds: Grounds,
+    /// The class into which a [`Sorting`] put them.
+    pub(crate) class: usize,
     pub(crate) extent: Extent,
     pub(crate) best: BinaryHeap<Candidate>,
 }
@@ -178,25 +212,51 @@ struct Bulks<'c> {
     rule: Rule,
     by_key: FxHashMap<Option<KeyId>, Vec<Bulk>>,
     added: u64,
+    sorting: Option<Sorting>,
 }
 
 impl Bulks<'_> {
     /// Counts a case, and says where to keep its details: at the `free` place, or at that of a worse one.
     fn add(&mut self, case: &Case<'_>, free: usize) -> Option<usize> {
         let (row, key) = case.at?;
+        let (mut class, mut weight, mut most, mut sorted) =
+            (0, case.weight, self.ctx.options.examples_max, None);
+        if let Some(sorting) = &self.sorting {
+            let subject = case.subject(self.ctx, &self.rule);
+            match (case.finding(self.ctx, subject, sorting), sorting.sample) {
+                (Some(_), Some(_)) => return None,
+                // The first cases would all come from the first fault.
+                (None, Some(size)) => {
+                    (class, weight, most) =
+                        (key.map_or(0, |key| key.index() + 1), subject.digest?, size)
+                }
+                (finding, None) => {
+                    (class, sorted) = (finding.unwrap_or(sorting.findings), Some(subject))
+                }
+            }
+        }
         let (grounds, all) =
             (Grounds::of(self.ctx, &self.rule, case), self.by_key.entry(key).or_default());
-        let at = all.iter().position(|bulk| bulk.grounds == grounds).unwrap_or_else(|| {
-            all.push(Bulk { grounds, extent: Extent::default(), best: BinaryHeap::new() });
-            all.len() - 1
-        });
+        let at = all
+            .iter()
+            .position(|bulk| (bulk.grounds, bulk.class) == (grounds, class))
+            .unwrap_or_else(|| {
+                all.push(Bulk {
+                    grounds,
+                    class,
+                    extent: Extent::default(),
+                    best: BinaryHeap::new(),
+                });
+                all.len() - 1
+            });
         let Bulk { extent, best, .. } = &mut all[at];
         extent.count += case.count;
         extent.located += u64::from(case.offset.is_some());
         case.offset.inspect(|offset| extent.offsets.add(*offset));
-        let own = Candidate { weight: case.weight, row, number: self.added, place: free };
+        sorted.inspect(|subject| extent.note(case, *subject));
+        let own = Candidate { weight, row, number: self.added, place: free };
         self.added += 1;
-        if best.len() < self.ctx.options.examples_max.max(1) {
+        if best.len() < most.max(1) {
             best.push(own);
             return Some(free);
         }
@@ -213,7 +273,13 @@ impl Bulks<'_> {
 impl<'c, T: Send + 'c> Tally<'c, T> {
     pub(super) fn new(ctx: &'c Context<'c>, rule: Rule) -> Self {
         Tally {
-            bulks: Bulks { ctx, rule, by_key: FxHashMap::default(), added: 0 },
+            bulks: Bulks {
+                ctx,
+                rule,
+                by_key: FxHashMap::default(),
+                added: 0,
+                sorting: locked(&ctx.sorting).clone(),
+            },
             details: Vec::new(),
         }
     }

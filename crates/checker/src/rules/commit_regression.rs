@@ -11,7 +11,9 @@
 //!
 //! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -35,6 +37,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::Specification,
+    damage: Damage::Other,
+    provers: &[Prover::OffsetsOverwritten, Prover::CommitBehind],
     is_exercised: |has| !has.observed.committed.is_empty(),
     definite: None,
 };
@@ -97,7 +101,12 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for (before, seen) in answers(ctx) {
         if let Some((low, proof, excuse)) = regression(ctx, before, seen) {
             let at = ctx.at_named(seen.row, &seen.at.1);
-            tally.add(Case::new(at, &[proof, seen.row]).excuse(excuse), (seen, low, proof));
+            tally.add(
+                Case::new(at, &[proof, seen.row])
+                    .about(seen.offset.map_or(About::Place, About::Offset))
+                    .excuse(excuse),
+                (seen, low, proof),
+            );
         }
     }
     tally.told(move |(seen, low, proof)| {

@@ -4,7 +4,7 @@
 //! # How it is found
 //! The reader of printed files looks each offset up, once it knows which part of a dump may be stale. One case for each printed record.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use perjury_history::printed::{HiddenRead, Remark};
@@ -17,6 +17,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.is_printed()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| has.has_batch(|batch| batch.control),
     definite: None,
 };

@@ -7,7 +7,9 @@
 //! differing key is a case if another record of the topic-partition came with a matching one, which shows that both use the
 //! same encoding.
 
-use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -25,6 +27,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Exposed,
+    provers: &[Prover::Corruption],
     is_exercised: |_| true,
     definite: Some(&[Definite::OwnValue]),
 };

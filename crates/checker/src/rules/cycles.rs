@@ -13,7 +13,7 @@
 //!
 //! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::{self, Clause, Entry};
 use crate::facts::Context;
 use crate::facts::dependencies;
@@ -43,6 +43,8 @@ fn rule(entry: &'static Entry) -> Rule {
         faults_since: Since::FirstUse,
         scope: Scope::Window,
         confirmation: Confirmation::None,
+        damage: Damage::Other,
+        provers: &[],
         is_exercised: |_| true,
         definite: None,
     }

@@ -11,7 +11,7 @@
 //! A case is not sound if all replicas went down right after the deletion, if a former leader may have sent the
 //! `list-offsets` response, or if a follower that was cut off may have served the poll.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::durability;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -31,6 +31,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[Prover::Deletion],
     is_exercised: |has| !has.observed.deletions.is_empty(),
     definite: None,
 };

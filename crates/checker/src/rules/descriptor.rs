@@ -4,6 +4,7 @@ use super::cases::{Case, Cases};
 use crate::catalogue::Entry;
 use crate::facts::Context;
 use crate::facts::premises::Premise;
+use crate::facts::reach::Damage;
 use crate::facts::terms::Since;
 use crate::observations::{Observed, Recording};
 use perjury_history::printed::{Batch, Remark};
@@ -21,10 +22,41 @@ pub(crate) struct Rule {
     pub(crate) faults_since: Since,
     pub(crate) scope: Scope,
     pub(crate) confirmation: Confirmation,
+    pub(crate) damage: Damage,
+    /// What may prove the cause of a case, in the order in which they are asked.
+    pub(crate) provers: &'static [Prover],
     /// Whether a history holds anything that the anomaly could show in.
     pub(crate) is_exercised: fn(&Contents<'_>) -> bool,
     /// What makes a violation definite while the history is still being written, if anything does.
     pub(crate) definite: Option<&'static [Definite]>,
+}
+
+/// A family of causes. `causes::provers` has the code of each.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Prover {
+    Acknowledgement,
+    Batch,
+    BatchOrder,
+    CommitAhead,
+    CommitBehind,
+    Compaction,
+    Corruption,
+    Deletion,
+    DiscardedTopic,
+    Failover,
+    Fencing,
+    Fetch,
+    Hanging,
+    Leader,
+    Lookup,
+    Markers,
+    MissedMarker,
+    OffsetsKept,
+    OffsetsOverwritten,
+    Rebalance,
+    Restart,
+    Retry,
+    Starvation,
 }
 
 /// Whose order a case rests on. Logs of several machines are merged by clocks that may disagree.

@@ -6,7 +6,7 @@
 //! before it (KIP-101). And an epoch has one leader, which writes each offset once. A case is a pair of batches that breaks either rule,
 //! once for each offset. Dumps that have no batch in common may be of two topics with one name, and are not compared.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::observations::Dump;
@@ -21,6 +21,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.is_printed()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| {
         has.history.printed.dumps.array_windows().any(|[one, other]| one[0].1.key == other[0].1.key)
     },

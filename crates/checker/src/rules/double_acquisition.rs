@@ -6,7 +6,7 @@
 //! that neither a lock nor a request can have timed out. A member that leaves or loses its session releases its records, so both must
 //! acknowledge within theirs.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::sharing::{self, Periods, Shared};
@@ -20,6 +20,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.has_deliveries()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| has.has_share_poll(),
     definite: None,
 };

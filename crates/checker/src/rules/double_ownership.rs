@@ -9,7 +9,7 @@
 //! is when the group reassigns its partitions. So a second kind of case, one for each such assignment, is a poll by the former owner that
 //! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::expiry::was_removed;
@@ -24,6 +24,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[Prover::Rebalance],
     is_exercised: |has| has.observed.assignments.iter().any(|one| one.generation.is_some()),
     definite: None,
 };

@@ -9,7 +9,9 @@
 //! Tombstones are a case only if there are more of them than were sent.
 
 use super::observe::Observations;
-use super::{Case, Cases, Clock, Confirmation, Definite, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Lookalike};
@@ -33,6 +35,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Misplaced,
+    provers: &[Prover::Retry],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
@@ -143,6 +147,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(
                 Case::new(ctx.at_offset(row, id, first), sender.as_slice())
                     .offset(first)
+                    .about(About::Record(slot))
                     .since(key.first_sent_at(slot))
                     .until(key.read_beyond(slot))
                     .excuse(excuse)

@@ -5,7 +5,7 @@
 //! Follows each producer through each dump; one case for each offset at which such a batch begins. Sequence numbers wrap after 2³¹ − 1.
 //! A broker that has forgotten a producer accepts any sequence number, and it forgets one by the timestamp of its last batch.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -23,6 +23,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.is_printed()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| has.has_batch(|batch| batch.producer.is_some()),
     definite: None,
 };

@@ -14,7 +14,9 @@
 //! The last stable offset also stays below every record of an open transaction. So a value that was read before the commit of a
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::log;
 use crate::cold::Order;
 use crate::facts::Context;
@@ -35,6 +37,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Exposed,
+    provers: &[Prover::Markers],
     is_exercised: |_| true,
     definite: None,
 };
@@ -127,7 +131,10 @@ fn behind_open(reads: &Reads<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'
         {
             reported = Some(writer);
             let before = Before::Open(writer, key.offset_at(first));
-            tally.add(Case::new(ctx.at(read, id), &[read, writer]), (id, slot, read, before));
+            tally.add(
+                Case::new(ctx.at(read, id), &[read, writer]).about(About::Transaction(writer)),
+                (id, slot, read, before),
+            );
         }
         let own = key
             .writer(slot)
@@ -168,6 +175,7 @@ fn above_stable(reads: &Reads<'_>, tally: &mut Tally<'_, Details>) {
                 && ctx.history.process(read) == ends.process.map(Process::Client);
             tally.add(
                 Case::new(ctx.at(ends.row, id), &[read, ends.row])
+                    .about(About::Record(slot))
                     .excuse(former_leader().filter(|_| !own)),
                 (id, slot, read, Before::Stable(ends.row, stable)),
             );
@@ -195,7 +203,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 reversed(ctx, key, slot, has_commits.then(|| reads.first(id, slot)).flatten())
             {
                 tally.add(
-                    Case::new(ctx.at(read, id), &[read, before.row()]),
+                    Case::new(ctx.at(read, id), &[read, before.row()]).about(About::Record(slot)),
                     (id, slot, read, before),
                 );
             }

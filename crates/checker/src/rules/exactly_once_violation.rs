@@ -9,6 +9,8 @@
 //!   committed a position past the input with its outputs. One operation may produce several outputs of an input. A group or consumer
 //!   that was moved back, or whose offsets are gone, legally processes it again. An input that its process received once and kept,
 //!   as a join does, is not processed twice.
+//! - *Twice, after an abort*: a read_committed consumer received the output of a transaction that was aborted, and the application
+//!   rightly produced it again.
 //! - *Never*: no operation derived anything from an input that an ok operation read and whose writer committed (operations of unknown
 //!   outcome count as having done so). The input must lie below the highest position that an ok operation committed, and at or after
 //!   the first input that any operation tried to derive from. An application may drop an input that its group received, as a filter
@@ -17,16 +19,19 @@
 //! - *Committed without its outputs*: see `missing_outputs`.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally, missing_outputs,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+    Unit, digest, missing_outputs,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::expiry::{expired, is_moved};
-use crate::facts::index::Slot;
+use crate::facts::index::{Sign, Slot};
+use crate::facts::trace::outcome;
 use crate::observations::{Offsets, asked_offsets};
 use crate::report::Example;
-use perjury_history::{KeyId, Kind, Scalar};
-use std::collections::BTreeMap;
+use perjury_history::{IsolationLevel, KeyId, Kind, Scalar};
+use perjury_spec::trace::Outcome;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::EXACTLY_ONCE_VIOLATION,
@@ -43,6 +48,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Exposed,
+    provers: &[Prover::Markers, Prover::OffsetsOverwritten, Prover::OffsetsKept],
     is_exercised: |has| !has.observed.derived.is_empty(),
     definite: None,
 };
@@ -51,6 +58,9 @@ type At = (KeyId, Slot);
 
 /// An output with the row of the operation that derived it. Another shard may have its record.
 type Output = ((KeyId, Scalar), usize);
+
+/// Outputs that were read, in words.
+type Received = BTreeMap<(KeyId, Scalar), String>;
 
 #[derive(Debug)]
 enum Details {
@@ -73,6 +83,18 @@ impl Flow {
     /// The inputs from which several operations derived something.
     fn several(&self) -> impl Iterator<Item = (&At, &Vec<Output>)> {
         self.outputs.iter().filter(|(_, all)| all.windows(2).any(|two| two[0].1 != two[1].1))
+    }
+
+    /// The inputs that have one of these aborted outputs, with their other outputs.
+    fn redone<'f>(
+        &'f self,
+        exposed: &'f Received,
+    ) -> impl Iterator<Item = (&'f At, &'f Vec<Output>)> {
+        let aborted = self
+            .failed
+            .iter()
+            .filter(|(_, all)| all.iter().any(|(output, _)| exposed.contains_key(output)));
+        aborted.filter_map(|(input, _)| self.outputs.get_key_value(input))
     }
 
     /// The inputs from which only operations that failed derived something.
@@ -128,7 +150,10 @@ fn derived<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     }
     let mut tally = Tally::new(ctx, RULE);
     let flows = flows(ctx);
-    let suspect = flows.values().flat_map(|flow| flow.several().chain(flow.only_failed()));
+    let exposed = exposed(ctx);
+    let suspect = flows
+        .values()
+        .flat_map(|flow| flow.several().chain(flow.only_failed()).chain(flow.redone(&exposed)));
     let read = ctx.history.looked_up(
         "read outputs",
         suspect.flat_map(|(_, outputs)| outputs).map(|(output, _)| output.clone()).collect(),
@@ -138,20 +163,66 @@ fn derived<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         },
     );
     for (group, flow) in &flows {
-        twice(ctx, (group, flow), &read, &mut tally);
+        let counted = after_aborts(ctx, (group, flow), [&exposed, &read], &mut tally);
+        twice(ctx, (group, flow), &read, &counted, &mut tally);
         never(ctx, (group, flow), &read, &mut tally);
     }
     tally.told(move |case| example(ctx, &case))
 }
 
-/// `read` has the outputs that were read, in words.
+/// The records of aborted transactions that read_committed consumers received, in all shards.
+fn exposed(ctx: &Context<'_>) -> Received {
+    let mut own = Vec::new();
+    for (id, key) in ctx.index.keys() {
+        for slot in key.slots_with(Sign::Refused).filter(|slot| !key.was_sent_again(*slot)) {
+            let level =
+                key.first_read(slot).and_then(|read| ctx.promises.isolation(ctx.history, read));
+            let is_aborted =
+                |row| outcome(ctx, row) == Outcome::Fail && ctx.promises.atomic(ctx.history.f(row));
+            if level == Some(IsolationLevel::ReadCommitted)
+                && key.writer(slot).is_some_and(is_aborted)
+            {
+                own.push(((id, ctx.value(key, slot)), ctx.placed(id, slot, None)));
+            }
+        }
+    }
+    ctx.history.pooled("aborted outputs", own).into_iter().collect()
+}
+
+/// Returns the inputs of the cases that it adds.
+fn after_aborts(
+    ctx: &Context<'_>,
+    (group, flow): (&str, &Flow),
+    [exposed, read]: [&Received; 2],
+    tally: &mut Tally<'_, Details>,
+) -> BTreeSet<At> {
+    let among = |all: &Received, (output, row): &Output| Some((all.get(output)?.clone(), *row));
+    let mut counted = BTreeSet::new();
+    for (input, failed) in &flow.failed {
+        let mut aborted = failed.iter().filter_map(|one| among(exposed, one));
+        let Some(first) = aborted.next() else { continue };
+        let others =
+            flow.outputs.get(input).into_iter().flatten().filter_map(|one| among(read, one));
+        if let Some(second) = aborted.chain(others).find(|other| other.1 != first.1) {
+            let (rows, harms) =
+                ([first.1, second.1], [(Unit::RepeatedInput, digest((group, input)))]);
+            let case =
+                Case::new(ctx.at(second.1, input.0), &rows).about(About::Transaction(first.1));
+            tally.add(case.harming(&harms), Details::Twice(*input, first, second));
+            counted.insert(*input);
+        }
+    }
+    counted
+}
+
 fn twice(
     ctx: &Context<'_>,
     (group, flow): (&str, &Flow),
-    read: &BTreeMap<(KeyId, Scalar), String>,
+    read: &Received,
+    counted: &BTreeSet<At>,
     tally: &mut Tally<'_, Details>,
 ) {
-    for (input, outputs) in flow.several() {
+    for (input, outputs) in flow.several().filter(|(input, _)| !counted.contains(input)) {
         let at = (group.to_owned(), ctx.key(input.0));
         let commits = ctx.observed().commits.get(&at);
         let key = ctx.index.key(input.0);
@@ -174,7 +245,8 @@ fn twice(
         };
         if let Some(second) = seen.find(|other| is_twice(other.1)) {
             tally.add(
-                Case::new(ctx.at(second.1, input.0), &[first.1, second.1]),
+                Case::new(ctx.at(second.1, input.0), &[first.1, second.1])
+                    .harming(&[(Unit::RepeatedInput, digest((group, input)))]),
                 Details::Twice(*input, first, second),
             );
         }
@@ -205,7 +277,7 @@ fn was_moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> bool {
 fn never(
     ctx: &Context<'_>,
     (group, flow): (&str, &Flow),
-    read: &BTreeMap<(KeyId, Scalar), String>,
+    read: &Received,
     tally: &mut Tally<'_, Details>,
 ) {
     for (id, (end, row)) in &flow.consumed {
@@ -231,7 +303,7 @@ fn never(
                 && !ctx.may_be_gone(*id, slot, Some(*row))
             {
                 tally.add(
-                    Case::new(ctx.at(*row, *id), &[*row]),
+                    Case::new(ctx.at(*row, *id), &[*row]).offset(Some(key.offset_at(place))),
                     Details::Never((*id, slot), *row, *end),
                 );
             }

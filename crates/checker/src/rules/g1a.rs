@@ -8,7 +8,10 @@
 //! The record has to be the failed send's: no other operation sent the value, or each of them is known to be at another offset, or the value
 //! is at more offsets than they can explain. A tombstone is a case only at the offset that a failed operation got for it.
 
-use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since,
+    Tally, Unit, digest,
+};
 use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Lookalike};
@@ -28,6 +31,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Exposed,
+    provers: &[Prover::MissedMarker, Prover::Markers],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
@@ -163,8 +168,19 @@ fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 _ if key.was_sent_again(slot) && is_others() => Some(Excuse::unspecified(AGAIN)),
                 open => open,
             };
+            let harms = failed.filter(|_| writer.is_transaction).and_then(|row| {
+                let number = i64::try_from(ctx.history.number(row)).ok()?;
+                Some([
+                    (Unit::AbortedRecord, digest((id, slot, offset))),
+                    (Unit::AbortedTransaction, number),
+                ])
+            });
             tally.add(
-                Case::new(ctx.at(i, id), &[failed.unwrap_or(i), i]).offset(offset).excuse(excuse),
+                Case::new(ctx.at(i, id), &[failed.unwrap_or(i), i])
+                    .offset(offset)
+                    .about(About::Record(slot))
+                    .harming(harms.as_slice().as_flattened())
+                    .excuse(excuse),
                 (i, id, slot, offset, failed),
             );
         });

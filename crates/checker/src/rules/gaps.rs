@@ -1,7 +1,7 @@
 //! Shared code of truncated-log, stale-read and resurrected-write: each reports one class of the values that polls skipped
 //! (see `facts::passed_over`).
 
-use super::{Case, Cases, Rule, Tally};
+use super::{About, Case, Cases, Rule, Tally};
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
 use crate::report::Example;
@@ -19,6 +19,7 @@ pub(super) fn found<'c>(
         tally.add(
             Case::new(ctx.at(passed.poll, passed.key), &[passed.proof, passed.poll])
                 .offset(offset)
+                .about(About::Record(passed.slot))
                 .since(ctx.index.key(passed.key).first_sent_at(passed.slot)),
             passed,
         );

@@ -15,7 +15,9 @@
 //!
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally, Unit, digest,
+};
 use crate::catalogue::transactions;
 use crate::cold::Order;
 use crate::facts::Context;
@@ -35,6 +37,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[Prover::Hanging],
     is_exercised: |has| {
         !has.observed.ends.is_empty()
             || !has.observed.unstable.is_empty()
@@ -217,7 +221,9 @@ fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                     .then(|| Excuse::unless(Claim::AllProducers, OTHERS))
             };
         tally.add(
-            Case::new(ctx.at_named(last.row, &at.1), &[first.row, last.row]).excuse(excuse),
+            Case::new(ctx.at_named(last.row, &at.1), &[first.row, last.row])
+                .harming(&[(Unit::StuckGroup, digest(&at.0))])
+                .excuse(excuse),
             (first, last, stood),
         );
     }

@@ -3,30 +3,34 @@
 //!
 //! # How it is found
 //! By a search in the specification (see `facts::executions`), one case for each topic-partition. Nearly every violation is such an
-//! answer too, so this rule is asked last, and only if the others have found nothing.
+//! answer too, so this rule is asked last, and only about topic-partitions in which the others have found nothing.
 
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
 use crate::catalogue::log;
 use crate::facts::Context;
+use crate::facts::executions::Refutations;
 use crate::observations::is_client;
 use crate::report::Example;
 use perjury_spec::Refutation;
 
 pub(crate) const RULE: Rule = Rule {
     entry: &log::IMPOSSIBLE_ANSWER,
-    detect,
+    // The judge knows which topic-partitions are left, and calls `cases`.
+    detect: |_| Cases::default(),
     premises: &[],
     clock: Clock::None,
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| !has.history.is_printed(),
     definite: None,
 };
 
-fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+pub(crate) fn cases<'c>(ctx: &'c Context<'c>, refutations: &Refutations) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
-    for &(id, result) in ctx.refutations() {
+    for &(id, result) in refutations {
         let Ok(refutation @ Refutation { row, offset, .. }) = result else { continue };
         tally.add(Case::new(ctx.at(row, id), &[row]).offset(offset), (id, refutation));
     }

@@ -16,7 +16,9 @@
 //! *polled* at the offset, since consumers see only what every in-sync replica has.
 
 use super::observe::Observations;
-use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
@@ -40,6 +42,8 @@ pub(super) const RULE: Rule = Rule {
             !matches!(ctx.history.op(*row), observations::Op::Peek | observations::Op::ShareFetch)
         })
     }),
+    damage: Damage::Misplaced,
+    provers: &[Prover::Failover],
     is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
 };

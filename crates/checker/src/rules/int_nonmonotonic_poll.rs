@@ -5,7 +5,7 @@
 //! The walk compares neighbours of the concatenated reads of one operation. Keys in the operation's rebalance log are
 //! excused. A case is sound if the second offset is not above the first.
 
-use super::{Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, jumps};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Scope, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
@@ -18,6 +18,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Misplaced,
+    provers: &[],
     is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
 };

@@ -7,7 +7,9 @@
 //! been acknowledged. If acknowledgements are not durable, both must have been read at their acknowledged offsets. For a
 //! duplicated record, the first copy counts.
 
-use super::{Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, jumps};
+use super::{
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since, jumps,
+};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
@@ -20,6 +22,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Misplaced,
+    provers: &[Prover::BatchOrder],
     is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults), Definite::OwnValue, Definite::OneCopy]),
 };

@@ -7,7 +7,8 @@
 //! aborted records either (see `aborted_skips`).
 
 use super::{
-    Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, aborted_skips, jumps,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since,
+    aborted_skips, jumps,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -21,6 +22,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::Fetch],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

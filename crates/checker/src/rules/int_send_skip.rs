@@ -4,7 +4,7 @@
 //! # How it is found
 //! The walk compares neighbours of the sends of one operation.
 
-use super::{Cases, Clock, Confirmation, Premise, Rule, Scope, Since, jumps};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 
@@ -16,6 +16,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

@@ -1,6 +1,6 @@
 //! Turns the jumps that the walk found into examples with sentences.
 
-use super::{Case, Cases, Rule, Tally};
+use super::{About, Case, Cases, Rule, Tally};
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
@@ -18,7 +18,12 @@ fn tally<'c>(
     let mut tally = Tally::new(ctx, rule);
     for jump in jumps {
         let rows = [jump.before as usize, jump.row as usize];
-        let case = Case::new(ctx.at(rows[1], jump.key), &rows);
+        let about = if jump.delta > 1 {
+            About::Skipped(jump)
+        } else {
+            About::Either([jump.from.1, jump.to.1])
+        };
+        let case = Case::new(ctx.at(rows[1], jump.key), &rows).about(about);
         tally.add(case.excuse(excuse(jump)).weight(-jump.delta.abs()), *jump);
     }
     tally

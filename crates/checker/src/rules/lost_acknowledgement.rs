@@ -5,7 +5,7 @@
 //! One case for each record whose acceptance or rejection was committed with neither a confirmation nor an error, and which is then
 //! delivered again.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use crate::observations::Delivery;
@@ -19,6 +19,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.has_deliveries()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[Prover::Acknowledgement],
     is_exercised: |has| has.history.deliveries.has_failed_acknowledgement(),
     definite: None,
 };

@@ -6,7 +6,7 @@
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::{Damaged, Proof};
@@ -28,6 +28,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::DiscardedTopic, Prover::Failover],
     is_exercised: |has| {
         has.observed.ends.iter().any(|ends| ends.beginning.is_some())
             || (0..has.history.len()).any(|row| seeks(has.history, row))
@@ -48,7 +50,10 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let (Some(Proof::Start(seen)), Some(offset)) = (proof, offset) else { continue };
             let (rows, excuse) =
                 ([writer], ctx.promises.loss(ctx.acks(writer)).filter(|_| !was_read));
-            let case = Case::new(ctx.at(0, id), &rows).offset(Some(offset)).until(Some(seen.row));
+            let case = Case::new(ctx.at(0, id), &rows)
+                .offset(Some(offset))
+                .about(About::Record(slot))
+                .until(Some(seen.row));
             tally.add(
                 case.was_read(was_read).excuse(excuse).weight(offset),
                 (id, slot, offset, seen),

@@ -6,7 +6,10 @@
 //! have been returned, since compaction keeps a tombstone at least as long as what it deletes. A case is sound if the acknowledgement was
 //! durable.
 
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally, Unit,
+    digest,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -24,6 +27,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Missing,
+    provers: &[Prover::DiscardedTopic, Prover::Compaction],
     is_exercised: |has| has.config.compacted == Some(true),
     definite: None,
 };
@@ -58,6 +63,12 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         tally.add(
             Case::new(ctx.at(last.row, id), &rows)
                 .offset(last.offset)
+                .about(About::Record(last.slot))
+                .harming(
+                    last.tombstone
+                        .then(|| (Unit::DeletedKey, digest((id, &lost.record_key))))
+                        .as_slice(),
+                )
                 .was_read(was_read)
                 .until(None)
                 .excuse(excuse),

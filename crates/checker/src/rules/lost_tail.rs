@@ -14,7 +14,7 @@
 //!
 //! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::{Damaged, KeyFates, Proof};
@@ -31,6 +31,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Markers, Prover::Fetch],
     is_exercised: |_| true,
     definite: None,
 };
@@ -49,7 +51,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     let mut add = |one: Details, excuse| {
         let rows = [one.writer];
-        let case = Case::new(ctx.at(one.writer, one.id), &rows).offset(one.offset);
+        let case = Case::new(ctx.at(one.writer, one.id), &rows)
+            .offset(one.offset)
+            .about(About::Record(one.slot));
         tally.add(case.until(None).was_read(one.was_read).excuse(excuse), one);
     };
     for &(id, slot, reached, excuse) in ctx.lost_tails() {

@@ -17,7 +17,7 @@
 //! A case is sound if the acknowledgement promised durability (the operation's own acks, if recorded), if it was given to this very
 //! operation or the operation is a transaction, and if no other operation sent the same value.
 
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
@@ -36,6 +36,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Markers, Prover::Batch],
     is_exercised: |_| true,
     definite: None,
 };
@@ -47,6 +49,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         tally.add(
             Case::new(ctx.at(case.writer, case.key), &[case.writer])
                 .offset(offset)
+                .about(About::Record(case.slot))
                 .until(case.missed)
                 .excuse(excuse(ctx, case.writer)),
             case,

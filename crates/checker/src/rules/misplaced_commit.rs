@@ -12,7 +12,7 @@
 //! An application may commit any offset, for example to read something again, even while its client commits automatically. So a case is
 //! sound only if such a client committed its own position, with no explicit offset.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::{Given, missing};
@@ -39,6 +39,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| !has.observed.accepted.is_empty(),
     definite: None,
 };

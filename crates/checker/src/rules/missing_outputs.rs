@@ -4,7 +4,7 @@
 //! records that was never read, although the final read went from the beginning of the log to a later record: one at a higher offset, or
 //! one sent after the query. A log that merely ends before the record proves nothing, since transaction markers may be late.
 
-use super::{Case, Cases, Tally};
+use super::{About, Case, Cases, Tally};
 use crate::facts::Context;
 use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
@@ -105,6 +105,7 @@ pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             for case in missing {
                 tally.add(
                     Case::new(ctx.at(row, case.0), &[row, seen.row])
+                        .about(About::Transaction(row))
                         .until(Some(read.end))
                         .excuse(excuse),
                     (row, seen, case),

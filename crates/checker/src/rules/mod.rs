@@ -4,7 +4,10 @@
 //! Each file defines what a case is and how cases are found. The texts for users are in the catalogue.
 
 mod aborted_skips;
+mod about;
 mod availability_gap;
+mod broker_crash;
+pub(crate) mod broker_exception;
 pub(crate) mod cases;
 mod commit_regression;
 mod control_record_read;
@@ -59,6 +62,7 @@ mod skipped_record;
 mod slow_election;
 mod stale_read;
 mod starved_partition;
+mod stuck_broker;
 mod stuck_client;
 mod torn_transaction;
 mod truncated_log;
@@ -70,14 +74,17 @@ mod wrong_offset_for_time;
 mod zombie_commit;
 mod zombie_write;
 
-pub(crate) use descriptor::{Clock, Contents, Definite, Rule, Scope};
+pub(crate) use about::Unit;
+pub(crate) use descriptor::{Clock, Contents, Definite, Prover, Rule, Scope};
 pub(crate) use starved_partition::delivery_limit;
 pub(crate) use stuck_client::stuck_limit;
 
+use self::about::{About, digest};
 use self::cases::{Case, Cases, Tally};
 use self::descriptor::Confirmation;
 use crate::facts::Context;
 use crate::facts::premises::Premise;
+use crate::facts::reach::Damage;
 use crate::facts::terms::Since;
 use crate::observations::{Field, Recording};
 use perjury_history::KeyId;
@@ -138,6 +145,9 @@ pub(crate) static RULES: &[Rule] = &[
     undelivered_record::RULE,
     double_acquisition::RULE,
     lost_acknowledgement::RULE,
+    broker_crash::RULE,
+    stuck_broker::RULE,
+    broker_exception::RULE,
 ];
 
 impl Rule {

@@ -5,7 +5,7 @@
 //! From the sends that were invoked after the last heal. If none succeeded, there must have been ten.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -19,6 +19,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

@@ -4,7 +4,7 @@
 //! # How it is found
 //! One case for each such pair of neighbours in a replica's dump. The reader has told apart the dumps that were appended to one another.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 
@@ -16,6 +16,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.is_printed()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| !has.history.printed.dumps.is_empty(),
     definite: None,
 };

@@ -11,7 +11,9 @@
 //! by invocation. Such a case is sound if the producer must preserve that order, and the first copies of the two records do not.
 //! It is sound only with the claim `send-order`: threads that share a producer need not enqueue in the order of their invocations.
 
-use super::{Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, jumps};
+use super::{
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since, jumps,
+};
 use crate::catalogue::order;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Lookalike};
@@ -32,6 +34,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
+    damage: Damage::Misplaced,
+    provers: &[Prover::BatchOrder],
     is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults), Definite::OwnValue]),
 };

@@ -4,7 +4,7 @@
 //! # How it is found
 //! From recorded polls, and from the logs of verifiable share consumers. One case for each step back.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use perjury_history::printed::Remark;
@@ -17,6 +17,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.is_printed() || history.has_deliveries()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| has.has_share_poll(),
     definite: None,
 };

@@ -10,7 +10,9 @@
 //! offset beyond everything that was ever written, if all writes are known; one beyond a record that was sent only afterwards; and a last
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::log;
 use crate::cold::Order;
 use crate::facts::Context;
@@ -31,6 +33,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Misplaced,
+    provers: &[Prover::Leader, Prover::Markers],
     is_exercised: |has| !has.observed.ends.is_empty(),
     definite: None,
 };
@@ -100,7 +104,9 @@ fn ahead<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             .filter(|_| answer.figures[HIGH_WATERMARK].is_none());
         if let Some(latest) = unsent {
             tally.add(
-                Case::new(ctx.at(answer.row, id), &[answer.row, latest.writer]).excuse(excuse),
+                Case::new(ctx.at(answer.row, id), &[answer.row, latest.writer])
+                    .about(About::Either([end.map(|end| end.saturating_sub(1)), None]))
+                    .excuse(excuse),
                 (answer, id, end, latest, "began"),
             );
         } else if let Some(latest) = open() {
@@ -246,9 +252,16 @@ fn backwards<'a>(
                 && is_alike()
         };
         let mine = later.process.and_then(|_| own.get(&later.process).copied()).filter(lower);
+        // If a log was cut, the record before its former end is gone, and so is the one at its new end.
+        let ends = [
+            later.figures[figure],
+            mine.or(highest).and_then(|one| one.figures[figure]?.checked_sub(1)),
+        ];
+        let about = About::Either(if figure == LEADER_EPOCH { [None; 2] } else { ends });
         if let Some(earlier) = mine {
             tally.add(
-                Case::new(ctx.at_named(later.row, &later.key), &[earlier.row, later.row]),
+                Case::new(ctx.at_named(later.row, &later.key), &[earlier.row, later.row])
+                    .about(about),
                 (earlier, later, figure),
             );
         } else if let Some(earlier) = highest.filter(lower) {
@@ -262,6 +275,7 @@ fn backwards<'a>(
             let excuse = if may_be_stable { behind_a_transaction() } else { former_leader() };
             tally.add(
                 Case::new(ctx.at_named(later.row, &later.key), &[earlier.row, later.row])
+                    .about(about)
                     .excuse(excuse.filter(|_| !newer)),
                 (earlier, later, figure),
             );

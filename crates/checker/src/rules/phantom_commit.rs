@@ -17,7 +17,7 @@
 
 use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, unknown_members};
@@ -42,6 +42,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::SpecificationIf(|ctx, _| ctx.observed().removals.is_empty()),
+    damage: Damage::Other,
+    provers: &[Prover::OffsetsKept, Prover::CommitAhead],
     is_exercised: |has| !has.observed.committed.is_empty() && has.config.auto_commit == Some(false),
     definite: None,
 };

@@ -10,7 +10,10 @@
 //! was sent to another partition of the topic. A send without a partition may have gone to any.
 
 use super::observe::Observations;
-use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since,
+    Tally,
+};
 use crate::catalogue::log;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -31,6 +34,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Exposed,
+    provers: &[Prover::Failover],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::States(Claim::AllProducers),
@@ -150,6 +155,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let read = ctx.index.key(*key).first_read(*slot);
         tally.add(
             Case::new(ctx.at(read.unwrap_or(usize::MAX), *key), read.as_slice())
+                .about(About::Record(*slot))
                 .until(read)
                 .excuse(excuse),
             (*key, *slot),

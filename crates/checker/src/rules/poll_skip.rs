@@ -7,7 +7,9 @@
 //! only the keys that it lists. A case is sound if a place lies strictly between the two offsets and neither a seek nor a
 //! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
-use super::{Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, jumps, seeks};
+use super::{
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since, jumps, seeks,
+};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
@@ -21,6 +23,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::Fetch],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

@@ -6,7 +6,10 @@
 //! One case at most for each operation. It is not sound if its consumer uses `read_uncommitted`, or if what it polled may be another
 //! record with the same value, as when an application puts a record back into its topic.
 
-use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since,
+    Tally,
+};
 use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -23,6 +26,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Exposed,
+    provers: &[Prover::Markers],
     is_exercised: |has| has.history.has(|f| *f == F::Txn),
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
@@ -73,7 +78,10 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let level = ctx.promises.isolation(ctx.history, i);
         let excuse = own_read(level.unwrap_or(IsolationLevel::ReadCommitted))
             .or_else(|| is_another.then(|| Excuse::unspecified(ANOTHER)));
-        tally.add(Case::new(ctx.at(i, key), &[i]).excuse(excuse), (i, (key, slot, offset)));
+        tally.add(
+            Case::new(ctx.at(i, key), &[i]).about(About::Record(slot)).excuse(excuse),
+            (i, (key, slot, offset)),
+        );
     }
     tally.told(move |(i, (key, slot, offset))| {
         let (around, fault) = ctx.fault_around(i);

@@ -10,7 +10,9 @@
 //! If A was acknowledged without an offset and may have been written twice, what was read may be a late copy. Then it counts only if
 //! no offset below B is unknown.
 
-use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
@@ -27,6 +29,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
+    damage: Damage::Misplaced,
+    provers: &[],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
@@ -93,6 +97,7 @@ fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'_, 
             if let Some(before) = sure.or_else(|| loose.filter(|_| place < *known)) {
                 tally.add(
                     Case::new(ctx.at(sent, id), &[before.row, sent])
+                        .about(About::Either([Some(before.offset), Some(key.offset_at(place))]))
                         .until(ctx.invoked(sent).filter(|row| ctx.is_ok(*row))),
                     (id, record(sent), before),
                 );

@@ -8,7 +8,7 @@
 //! A recorded run shows more, and so demands more: a broker confirms any acknowledgement below the group's start offset. The record must
 //! have been acquired after the confirmation, by the time or by its delivery count.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
@@ -27,6 +27,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.is_printed() || history.has_deliveries()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| has.has_share_poll(),
     definite: None,
 };

@@ -7,7 +7,9 @@
 //! may have resumed from there. Consumers that were moved on purpose are left out. The specification decides each case (see
 //! `facts::suspicions`).
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::suspicions::commits::low_start;
@@ -28,6 +30,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::Specification,
+    damage: Damage::Other,
+    provers: &[Prover::Restart],
     is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };
@@ -43,6 +47,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let excuse = low_start(ctx, start, range);
             tally.add(
                 Case::new(ctx.at_named(start.row, &start.at.1), &[range.proof, start.row])
+                    .about(About::Offset(start.offset))
                     .excuse(excuse),
                 (start, range.low, range.proof),
             );

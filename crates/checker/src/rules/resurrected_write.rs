@@ -7,7 +7,7 @@
 //! poll.
 
 use super::gaps;
-use super::{Cases, Clock, Confirmation, Premise, Rule, Scope, Since};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
@@ -21,6 +21,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::MissedMarker, Prover::Fetch],
     is_exercised: |_| true,
     definite: None,
 };

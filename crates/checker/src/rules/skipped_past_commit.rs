@@ -18,7 +18,7 @@
 //!
 //! A case is not sound if the group may have had members who are not in the history.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::missing;
@@ -45,6 +45,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::CommitAhead, Prover::OffsetsKept, Prover::Fetch],
     is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };

@@ -6,7 +6,7 @@
 //! whose acknowledgement promised that it stays. A case is sound if the files have all that was received, and nothing may have removed the
 //! record.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
@@ -21,6 +21,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.is_printed()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

@@ -5,7 +5,7 @@
 //! From what the cluster reported after each fault.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::election_ms;
@@ -20,6 +20,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

@@ -9,7 +9,9 @@
 //!   before the query. One case for each response, which the specification decides (see `facts::suspicions`).
 
 use super::gaps;
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::log;
 use crate::cold::{Gather, Order};
 use crate::facts::Context;
@@ -28,6 +30,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::MissedMarker, Prover::Leader, Prover::Fetch],
     is_exercised: |_| true,
     definite: None,
 };
@@ -102,6 +106,7 @@ fn ends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
             tally.add(
                 Case::new(ctx.at(ends.row, id), &[known.2, ends.row])
+                    .about(About::Offset(known.0))
                     .since(sent(ctx, id, known.0))
                     .excuse(excuse),
                 (ends, end, known),

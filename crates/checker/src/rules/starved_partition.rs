@@ -14,7 +14,7 @@
 //! may starve; anything sent later is past its position. A topic-partition also starves if it was revoked from a member that keeps polling
 //! without any, and is never assigned again; other recorders may have missed its new owner.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -36,6 +36,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[Prover::Starvation],
     is_exercised: |_| true,
     definite: None,
 };

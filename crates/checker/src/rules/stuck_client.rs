@@ -5,7 +5,7 @@
 //! From each invocation to its completion or the end of the history, without the recorder's stalls.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::observations::has_data;
@@ -20,6 +20,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

@@ -5,7 +5,7 @@
 //! Only where the configuration says that operations are transactions. Every operation with at least one record that is a
 //! lost write, and at least one that an ok operation read. One case for each operation.
 
-use super::{Case, Cases, Clock, Confirmation, Rule, Scope, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -25,6 +25,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Partition,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::Markers],
     is_exercised: |has| has.history.has(|f| *f == F::Txn),
     definite: None,
 };
@@ -70,6 +72,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         lost.sort_unstable();
         tally.add(
             Case::new(ctx.at(writer, lost[0].0), &[writer, reader])
+                .about(About::Torn(lost[0].1))
                 .until(None)
                 .excuse(excuse(ctx, writer)),
             Details { writer, lost, reader, read },

@@ -7,7 +7,7 @@
 //! only from the start. On compacted topics, only records that cannot legally be gone are checked.
 
 use super::gaps;
-use super::{Cases, Clock, Confirmation, Premise, Rule, Scope, Since};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
@@ -21,6 +21,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Missing,
+    provers: &[Prover::MissedMarker, Prover::Failover, Prover::Markers, Prover::Fetch],
     is_exercised: |_| true,
     definite: None,
 };

@@ -9,7 +9,7 @@
 //! Nothing is known of a process after an assign without an answer or after a restart, nor of a member after a poll that is not ok, whose
 //! rebalances may be missing. A subscription says nothing by itself: it may name a pattern, and it takes effect with the next rebalance.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -27,6 +27,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| {
         !has.observed.assignments.is_empty() || has.history.has(|f| *f == F::Assign)
     },

@@ -5,7 +5,7 @@
 //! One case for each acknowledged record below a start offset of the group. Deliveries that no member saw count towards the limit: one for
 //! each member that left or stalled and for each kill, and any number under another fault.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::sharing::{self, Fate, Periods, Shared};
@@ -19,6 +19,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::History(|history| history.has_deliveries()),
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |has| has.has_share_poll(),
     definite: None,
 };

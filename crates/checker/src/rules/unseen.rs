@@ -8,7 +8,7 @@
 //! Under the Jepsen contract they count too, and one more quirk of the reference checker applies: if the last ok operation is the first to poll
 //! a key that no ok operation ever sent to, what it polled there counts as unseen.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::KeyFates;
@@ -28,6 +28,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

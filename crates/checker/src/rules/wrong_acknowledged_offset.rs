@@ -5,7 +5,9 @@
 //! Based on what polls returned (see `facts::index::misnamed`). A case is sound if acknowledgements are durable: otherwise
 //! the record may have been at that offset and been lost, while an earlier attempt left a copy elsewhere.
 
-use super::{Case, Cases, Clock, Confirmation, Definite, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::words::capital;
@@ -19,6 +21,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     scope: Scope::Window,
     confirmation: Confirmation::Specification,
+    damage: Damage::Misplaced,
+    provers: &[],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

@@ -13,7 +13,7 @@
 //!
 //! An empty response is not a sound case if a former leader may have sent it.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -34,6 +34,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[Prover::Lookup],
     is_exercised: |has| !time_lookups(has.history).is_empty(),
     definite: None,
 };

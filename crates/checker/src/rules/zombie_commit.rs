@@ -8,7 +8,7 @@
 //! rebalance is not a case. A case is not sound if the member had given the topic-partition up in an earlier generation than
 //! that of its commit: with KIP-848 that may still be its epoch.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -24,6 +24,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[Prover::Rebalance],
     is_exercised: |has| has.observed.accepted.iter().any(|one| one.generation.is_some()),
     definite: None,
 };

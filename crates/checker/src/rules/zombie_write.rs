@@ -7,7 +7,7 @@
 //! it invoked after that (`commit_at`), and that is ok or has a record that an ok operation read. It is not sound if the id had been unused
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
-use super::{Case, Cases, Clock, Confirmation, Premise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
 use crate::catalogue::transactions;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -26,6 +26,8 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::FirstUse,
     scope: Scope::Partition,
     confirmation: Confirmation::None,
+    damage: Damage::Exposed,
+    provers: &[Prover::Fencing],
     is_exercised: |has| !has.observed.inits.is_empty(),
     definite: None,
 };

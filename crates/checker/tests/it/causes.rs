@@ -126,7 +126,7 @@ fn a_leader_that_was_not_in_sync_shows_an_unclean_election() {
 }
 
 #[test]
-fn a_case_with_a_rarer_cause_names_it() {
+fn a_case_with_a_rarer_cause_is_a_finding_of_its_own() {
     let mut rows = Vec::new();
     for (partition, in_sync) in [(0, [1, 3]), (1, [1, 2]), (2, [1, 2])] {
         for row in losing(&in_sync, vec![leads(2, 1)]) {
@@ -136,10 +136,11 @@ fn a_case_with_a_rarer_cause_names_it() {
         }
     }
     let report = report(&rows);
-    assert_eq!(cause(&report), Some("acknowledged-early"));
+    let counts = report.findings.iter().map(|one| (one.signature.as_str(), one.count));
+    assert_eq!(Vec::from_iter(counts), [("acknowledged-early", 2), ("unclean-election", 1)]);
     let examples = report.anomalies["lost-write"].examples.iter();
-    let rarer = examples.filter_map(|one| one.key.as_deref().zip(one.more.get("other_cause")));
-    assert_eq!(Vec::from_iter(rarer), [("t-0", &json!("unclean-election"))]);
+    let rarer = examples.filter(|one| one.more["finding"] == "unclean-election");
+    assert_eq!(Vec::from_iter(rarer.map(|one| one.key.as_deref())), [Some("t-0")]);
 }
 
 #[test]

@@ -13,18 +13,15 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) fn contradiction(report: &Report) -> Option<&'static str> {
     let (fates, headline) = (report.ledger.as_ref()?.fates, report.headline.to_lowercase());
     let is_violated = |name: &str| report.anomalies.get(name).is_some_and(|one| one.violations > 0);
-    let lost = format!(
-        "{} acknowledged record{} lost",
-        fates.lost,
-        if fates.lost == 1 { "" } else { "s" }
-    );
+    // A lost tombstone is told as a deleted key that came back.
+    let records = fates.lost.saturating_sub(perjury_report::harm::Harm::total(report, |harm| {
+        harm.deleted_keys_returned
+    }));
+    let lost = format!("{records} acknowledged record{} lost", if records == 1 { "" } else { "s" });
     let is_allowed = headline.contains(&format!("{lost}, which"));
     let all = [
         (!headline.starts_with(report.verdict.as_str()), "the headline has another verdict"),
-        (
-            fates.lost > 0 && !headline.replace(',', "").contains(&lost),
-            "the headline lacks the loss",
-        ),
+        (records > 0 && !headline.replace(',', "").contains(&lost), "the headline lacks the loss"),
         (
             fates.lost > 0 && !is_allowed && report.verdict != Verdict::Invalid,
             "nothing allows the loss",

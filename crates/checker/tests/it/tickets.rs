@@ -27,12 +27,15 @@ fn a_ticket_starts_with_the_answer_and_tells_the_first_finding() {
     for (name, report) in reports() {
         let text = ticket(&report);
         assert!(text.ends_with("`perjury verify e.zip`.\n"), "{name} is cut off: {text}");
-        if let Some(answer) = &report.answer {
+        // Beside other findings, it has only the harm of its own.
+        let own = perjury_report::harm::first_only(&report);
+        if let Some(answer) = &own.answer {
             assert!(text.lines().nth(2).unwrap().contains(&answer.records), "{name}: {text}");
         }
         let lost = report.ledger.as_ref().map_or(0, |ledger| ledger.fates.lost);
         if lost > 0 {
-            assert!(text.contains(&format!(", {lost} lost")), "{name}: {text}");
+            let is_alone = own.findings.len() == report.findings.len();
+            assert_eq!(text.contains(&format!(", {lost} lost")), is_alone, "{name}: {text}");
             assert!(render::signature(&report).is_some(), "{name}");
         }
         if report.verdict == Verdict::Invalid {

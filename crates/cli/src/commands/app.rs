@@ -66,7 +66,6 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if args.dry_run {
         return show(&plan);
     }
-    let subject = crate::known::subject_of(&plan);
     let job = Job {
         plan,
         store: &args.store,
@@ -76,6 +75,6 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         explain: args.explain,
         until_stdin_closes: false,
     };
-    let report = job.make(quiet)?;
+    let (report, subject) = job.make(quiet)?;
     Ok(args.fail_on.code(known.of_report(&report, &subject), &report))
 }

@@ -24,6 +24,7 @@ use perjury_checker::ledger::Fates;
 use perjury_history::Header;
 use perjury_privacy::Filter;
 use perjury_render::{Export, Origin, junit_of_all};
+use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_run::{Access, Author, CheckConfig, Clusters, MachineClusters, warnings};
 use perjury_store::{Index, Run, Store};
 use serde_json::{Value, json};
@@ -530,10 +531,14 @@ fn conclude(
             Err(error) => tracing::warn!(%error, "cannot sum up the campaign"),
         }
     }
-    let (mut worst, mut fates) = (Verdict::Valid, None::<Fates>);
+    let (mut worst, mut fates, mut exceptions) = (Verdict::Valid, None::<Fates>, 0);
     for run in campaign.runs.iter().map(|run| stored(campaigns.store(), run)) {
         let verdict = run.as_ref().and_then(|run| known.verdict(&run.summary));
         worst = worst.and(verdict.unwrap_or(Verdict::Unknown));
+        exceptions += run
+            .as_ref()
+            .and_then(|run| run.summary.anomalies.get(BROKER_EXCEPTION.name))
+            .unwrap_or(&0);
         let ledger = run.and_then(|run| Some(run.report?.get_mut("ledger")?.take()));
         if let Some(of_run) = ledger.and_then(|ledger| serde_json::from_value(ledger).ok()) {
             *fates.get_or_insert_default() += of_run;
@@ -545,5 +550,5 @@ fn conclude(
     {
         worst = card.verdict;
     }
-    Ok(fail_on.code_of(worst, fates))
+    Ok(fail_on.code_of(worst, fates, exceptions))
 }

@@ -293,11 +293,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
 
 fn subject(header: &Header, path: &Path) -> Subject {
     let run = stores::run_at(path);
-    Subject::of(
-        header.cluster["driver"].as_str(),
-        &header.plan,
-        run.as_ref().map(|(_, run)| run.id().name()),
-    )
+    Subject::of(&serde_json::json!(header), run.as_ref().map(|(_, run)| run.id().name()))
 }
 
 /// A history that has been checked.

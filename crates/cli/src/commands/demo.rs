@@ -88,5 +88,6 @@ fn make(args: &Args, quiet: bool, name: &str, bugs: &[&str]) -> Result<Verdict> 
         explain: false,
         until_stdin_closes: false,
     };
-    Ok(job.make(quiet)?.verdict)
+    let (report, _) = job.make(quiet)?;
+    Ok(report.verdict)
 }

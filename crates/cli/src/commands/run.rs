@@ -18,6 +18,7 @@ use perjury_run::{
     Access, Author, CheckConfig, Clusters, Console, Finished, NAMED_RUNS, NamedRun, Promise,
     RunError, RunPlan, Settings, Stop, warnings,
 };
+use perjury_store::Subject;
 use perjury_store::{RunId, Store};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -87,7 +88,7 @@ impl Console for Stderr {
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let (mut plan, mut check_config) = (planned(args)?, args.check_config.check_config([])?);
     plan.check_options.append(&mut check_config.arguments);
-    let (known, subject) = (args.known.read()?, crate::known::subject_of(&plan));
+    let known = args.known.read()?;
     if args.dry_run {
         return show(&plan);
     }
@@ -105,7 +106,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         explain: args.explain,
         until_stdin_closes: args.until_stdin_closes,
     };
-    let report = job.make(quiet)?;
+    let (report, subject) = job.make(quiet)?;
     Ok(args.fail_on.code(known.of_report(&report, &subject), &report))
 }
 
@@ -228,7 +229,7 @@ pub(super) struct Job<'a> {
 
 impl Job<'_> {
     /// Executes the run, prints the report and returns it.
-    pub(super) fn make(self, quiet: bool) -> Result<Report> {
+    pub(super) fn make(self, quiet: bool) -> Result<(Report, Subject)> {
         let store = stores::made(self.store)?;
         let console = Meter::new(quiet);
         leftovers::undo(self.store, &console);
@@ -253,7 +254,10 @@ impl Job<'_> {
         });
         drop(console);
         match finished? {
-            Ok(finished) => self.report(finished, quiet),
+            Ok(finished) => {
+                let header = finished.dir.header().ok().flatten().unwrap_or_default();
+                Ok((self.report(finished, quiet)?, Subject::of(&header, None)))
+            }
             Err(error @ (RunError::Plan(_) | RunError::Preflight(_))) => {
                 Err(usage(error.to_string()))
             }

@@ -149,13 +149,15 @@ pub(crate) fn replay(args: &Replay, quiet: bool) -> Result<ExitCode> {
         explain: args.explain,
         until_stdin_closes: false,
     };
-    let report = job.make(quiet)?;
+    let (report, _) = job.make(quiet)?;
     if compares {
         let index = open(&args.store)?;
         index.refresh()?;
+        let mut told = std::collections::BTreeSet::new();
         for known in index.findings()?.iter().filter(|known| {
             !known.clients.is_empty()
                 && [&known.first, &known.last].iter().any(|seen| seen.run.starts_with(&of_name))
+                && told.insert(known.finding.signature.clone())
         }) {
             let each = known.clients.iter().map(|one| {
                 format!(

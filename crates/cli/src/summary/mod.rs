@@ -17,6 +17,8 @@ use perjury_checker::finding::Finding;
 use perjury_checker::ledger::{Fates, Tone};
 use perjury_checker::report::{Anomaly, Goal};
 use perjury_checker::{Judgement, Report, Verdict};
+use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
+use perjury_report::harm::{self, Harm};
 use perjury_report::phrases;
 use std::path::Path;
 
@@ -136,7 +138,10 @@ fn fates(report: &Report, fates: &Fates) -> Entry {
         HumanCount(fates.present),
         amiss.strip_prefix(", ").map(|amiss| format!(" ({amiss})")).unwrap_or_default(),
         HumanCount(fates.lost),
-        some(fates.lost_after_read, " (", " already consumed)"),
+        match Harm::total(report, |harm| harm.deleted_keys_returned) {
+            0 => some(fates.lost_after_read, " (", " already consumed)"),
+            n => format!(" ({})", counted(n, "tombstone")),
+        },
         some(fates.removed, ", ", " removed legally"),
         some(fates.undetermined, ", ", " undetermined"),
     );
@@ -162,7 +167,10 @@ fn findings(report: &Report) -> Vec<Entry> {
     let mut entries: Vec<Entry> = main.iter().map(|told| finding(told, report)).collect();
     let mut also = Entry::new("Also", PLAIN);
     if !rest.is_empty() {
-        let names: Vec<&str> = rest.iter().map(|(name, ..)| *name).collect();
+        let names: Vec<&str> = rest
+            .iter()
+            .map(|(name, _, finding)| finding.map_or(*name, |one| &one.signature))
+            .collect();
         also = also.with(
             &format!("{}: {}", counted(rest.len() as u64, "more finding"), names.join(", ")),
             PLAIN,
@@ -182,15 +190,27 @@ fn judgement((_, anomaly, finding): &Told<'_>) -> Judgement {
 
 fn finding(told: &Told<'_>, report: &Report) -> Entry {
     let (name, anomaly, finding) = *told;
+    let own = finding.and_then(|finding| harm::cases(report, finding, name));
+    let anomaly = own.as_deref().unwrap_or(anomaly);
     let entry = match judgement(told) {
         Judgement::Violation => Entry::new("Violation", RED),
         Judgement::Allowed => Entry::new("Allowed", AMBER),
+        Judgement::Unspecified if name == BROKER_EXCEPTION.name => Entry::new("Warning", AMBER),
         Judgement::Unspecified => Entry::new("Observed", AMBER),
     };
     let count = finding.map_or_else(|| count(anomaly), |finding| finding.count);
     let signature = finding.map_or(name, |finding| &finding.signature);
     let count = cases(name, count, report).map(|cases| format!("{cases}, ")).unwrap_or_default();
-    let mut entry = entry.with(&format!("{} ({count}{signature})", capital(&anomaly.title)), BOLD);
+    let title = match finding
+        .filter(|one| one.judgement == Judgement::Violation && Harm::of(report, one).is_some())
+    {
+        Some(one) => {
+            let cause = if one.cause.is_some() { "" } else { ", unexplained" };
+            format!("{} ({signature}{cause})", harm::title(report, one).unwrap_or_default())
+        }
+        None => format!("{} ({count}{signature})", anomaly.title),
+    };
+    let mut entry = entry.with(&capital(&title), BOLD);
     let proved = finding.filter(|finding| finding.cause.is_some());
     match (proved, anomaly.examples.first()) {
         (Some(finding), _) => entry = entry.with(&format!("Cause: {}", finding.why), PLAIN),
@@ -198,7 +218,10 @@ fn finding(told: &Told<'_>, report: &Report) -> Entry {
         (None, None) => {}
     }
     let explained = finding.into_iter().flat_map(|finding| &finding.explains);
-    let explained = explained.filter_map(|name| Some((name.as_str(), report.anomalies.get(name)?)));
+    let explained = Vec::from_iter(
+        explained.filter_map(|name| Some((name.as_str(), harm::cases(report, finding?, name)?))),
+    );
+    let explained = explained.iter().map(|(name, cases)| (*name, &**cases));
     let consequences = listed(explained.filter(|(_, anomaly)| !is_harmless(anomaly)), report);
     if consequences.is_empty() {
         return entry;

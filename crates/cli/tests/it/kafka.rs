@@ -181,10 +181,9 @@ fn a_diagram_shows_what_became_of_the_request() {
 #[test]
 fn an_input_whose_output_was_read_is_not_skipped() {
     let found = &recorded("late-end-with-outputs")["anomalies"];
-    assert_eq!(
-        ["G1a", "phantom-commit", "exactly-once-violation"].map(|name| found.get(name).is_some()),
-        [true, true, false]
-    );
+    assert!(found["G1a"].is_object() && found["phantom-commit"].is_object());
+    let inputs = found["exactly-once-violation"]["examples"].to_string();
+    assert!(inputs.contains("was processed twice") && !inputs.contains("was skipped"), "{inputs}");
 }
 
 /// Each was recorded on Apache Kafka, and one cause in it once hid the other or was taken for a third.

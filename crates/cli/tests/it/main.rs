@@ -17,6 +17,7 @@ mod drivers;
 mod evidence;
 mod fault_domains;
 mod files;
+mod findings;
 mod first_mistakes;
 mod gitea;
 mod input;

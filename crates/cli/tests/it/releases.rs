@@ -133,7 +133,13 @@ fn stores_are_listed_with_their_findings() {
             if report["verdict"] == "invalid" {
                 let worst = line["findings"][0]["anomaly"].as_str().unwrap();
                 assert!(violations(&report).contains(worst), "{line}");
-                assert!(findings.contains(&id), "{id}: {findings}");
+                let entry = findings.lines().find(|entry| entry.contains(&id)).expect(&findings);
+                let of_application = format!("app:{} ", line["name"].as_str().unwrap());
+                assert_eq!(
+                    entry.starts_with(&of_application),
+                    line["workload"] == "application",
+                    "{entry}"
+                );
                 let again = perjury(&["check", text(&run), "--known", text(&known)]);
                 assert!(stderr(&again).starts_with("known "), "{id}: {}", stderr(&again));
             }

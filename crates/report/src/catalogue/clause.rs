@@ -79,6 +79,10 @@ pub enum Clause {
     ShareDelivery,
     /// What is promised of the way from one side to the other.
     Transfer,
+    /// A broker runs until it is stopped.
+    BrokerRuns,
+    /// A broker's assumptions about its own state hold.
+    BrokerAssertions,
     /// An availability budget, if one is declared.
     Budget(Budget),
     /// An artefact of the reference checker that says nothing about the cluster.
@@ -150,6 +154,8 @@ impl Clause {
             Clause::LogOrder => "increasing offsets in a log",
             Clause::ShareDelivery => "the delivery guarantees of a share group",
             Clause::Transfer => "the stated delivery from one side to the other",
+            Clause::BrokerRuns => "the stability of brokers",
+            Clause::BrokerAssertions => "the internal consistency of a broker",
             Clause::Budget(_) => "the declared availability budget",
             Clause::ReferenceOnly => "the rules of the reference checker",
         }

@@ -9,6 +9,7 @@
 pub mod applications;
 pub mod availability;
 pub mod brief;
+pub mod brokers;
 mod clause;
 pub mod durability;
 pub mod files;
@@ -74,7 +75,7 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 55] = [
+const RANKED: [&Entry; 58] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
@@ -122,6 +123,8 @@ const RANKED: [&Entry; 55] = [
     &order::INT_NONMONOTONIC_SEND,
     &log::WRONG_OFFSET_FOR_TIME,
     &log::IMPOSSIBLE_ANSWER,
+    &brokers::BROKER_CRASH,
+    &brokers::STUCK_BROKER,
     &durability::UNSEEN,
     &transactions::HANGING_TRANSACTION,
     &availability::NEVER_RECOVERED,
@@ -129,6 +132,7 @@ const RANKED: [&Entry; 55] = [
     &availability::STARVED_PARTITION,
     &availability::AVAILABILITY_GAP,
     &availability::SLOW_ELECTION,
+    &brokers::BROKER_EXCEPTION,
     &order::INT_SEND_SKIP,
 ];
 

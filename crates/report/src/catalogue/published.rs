@@ -17,8 +17,44 @@ pub struct Published {
     pub client: Option<&'static str>,
     /// Whether the newest release has a fix.
     pub is_fixed: bool,
+    /// Which systems have it.
+    scope: Scope,
     /// The version that has the fix, and what else helps.
     remedy: &'static str,
+}
+
+/// The name of Apache Kafka's Java client in histories.
+pub const JAVA: &str = "kafka-clients";
+/// That of librdkafka.
+pub const LIBRDKAFKA: &str = "librdkafka";
+
+/// What was tested, as far as a history names it.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct System<'a> {
+    /// The version of the brokers, if they are Apache Kafka's.
+    pub kafka: Option<&'a str>,
+    /// The name and the version of the client library.
+    pub client: Option<(&'a str, &'a str)>,
+}
+
+type Release = [u32; 3];
+
+/// Later than any release.
+const UNFIXED: Release = [u32::MAX; 3];
+
+#[derive(Debug, Clone, Copy)]
+enum Scope {
+    /// Apache Kafka's brokers before this release.
+    Brokers(Release),
+    /// A client library before this release, with any broker.
+    Client(&'static str, Release),
+    /// Apache Kafka, unless both brokers and client use the transaction protocol of KIP-890.
+    OldTransactions,
+}
+
+fn is_before(version: &str, fixed: Release) -> bool {
+    let mut numbers = version.split(['.', '-']).map_while(|number| number.parse().ok()).peekable();
+    numbers.peek().is_some() && fixed.map(|_| numbers.next().unwrap_or(0)) < fixed
 }
 
 const LATE_REQUEST: Published = Published {
@@ -28,6 +64,7 @@ const LATE_REQUEST: Published = Published {
     affected: Some("4.4.0"),
     client: None,
     is_fixed: false,
+    scope: Scope::OldTransactions,
     remedy: "Kafka 4.0 fixes it only for clients that use the new protocol (KIP-890): the Java client from 4.0 on does, and librdkafka does not.",
 };
 
@@ -38,6 +75,7 @@ const MISSED_TOMBSTONE: Published = Published {
     affected: Some("4.4.0"),
     client: None,
     is_fixed: false,
+    scope: Scope::Brokers(UNFIXED),
     remedy: "Keep delete.retention.ms, one day by default, above the longest absence of a broker, or let such a broker return without its logs.",
 };
 
@@ -53,6 +91,7 @@ pub const PUBLISHED: [Published; 11] = [
         affected: Some("3.6.0"),
         client: None,
         is_fixed: true,
+        scope: Scope::Brokers([3, 7, 0]),
         remedy: "Kafka 3.7.0 has the fix.",
     },
     Published {
@@ -62,6 +101,7 @@ pub const PUBLISHED: [Published; 11] = [
         affected: None,
         client: None,
         is_fixed: false,
+        scope: Scope::Client(LIBRDKAFKA, UNFIXED),
         remedy: "A longer message.timeout.ms makes it rarer; transactions avoid it.",
     },
     MISSED_TOMBSTONE,
@@ -73,6 +113,7 @@ pub const PUBLISHED: [Published; 11] = [
         affected: Some("4.0.0"),
         client: None,
         is_fixed: true,
+        scope: Scope::Brokers([4, 1, 0]),
         remedy: "KIP-966 fixes it, by default in new clusters from Kafka 4.1 on.",
     },
     Published {
@@ -82,6 +123,7 @@ pub const PUBLISHED: [Published; 11] = [
         affected: Some("3.6.0"),
         client: None,
         is_fixed: true,
+        scope: Scope::Brokers([3, 8, 0]),
         remedy: "Kafka 3.8.0 has the fix. Until then, look up the timestamp that the broker returned.",
     },
     Published {
@@ -91,6 +133,7 @@ pub const PUBLISHED: [Published; 11] = [
         affected: Some("4.0.0"),
         client: Some("java"),
         is_fixed: true,
+        scope: Scope::Client(JAVA, [4, 1, 2]),
         remedy: "The Java client 4.1.2 has the fix.",
     },
     Published {
@@ -100,6 +143,7 @@ pub const PUBLISHED: [Published; 11] = [
         affected: Some("4.2.0"),
         client: Some("java"),
         is_fixed: true,
+        scope: Scope::Client(JAVA, [4, 4, 0]),
         remedy: "The Java client 4.4.0 has the fix. Until then, treat a partition that is missing from the result of commitSync as failed.",
     },
     Published {
@@ -109,6 +153,7 @@ pub const PUBLISHED: [Published; 11] = [
         affected: Some("3.5.1"),
         client: Some("java"),
         is_fixed: true,
+        scope: Scope::Brokers([3, 6, 0]),
         remedy: "Kafka 3.6.0 has the fix, unless transaction.partition.verification.enable is false. kafka-transactions.sh can abort the transaction.",
     },
 ];
@@ -129,6 +174,34 @@ pub fn party(cause: &str) -> &'static str {
 }
 
 impl Published {
+    /// Whether this system is known to have it. Its symptom in a fixed release, or in another product, is a new bug.
+    #[must_use]
+    pub fn affects(&self, System { kafka, client }: System<'_>) -> bool {
+        let brokers = |fixed| kafka.is_some_and(|version| is_before(version, fixed));
+        match self.scope {
+            Scope::Brokers(fixed) => brokers(fixed),
+            Scope::Client(library, fixed) => {
+                client.is_some_and(|(name, version)| name == library && is_before(version, fixed))
+            }
+            Scope::OldTransactions => {
+                brokers([4, 0, 0])
+                    || (brokers(UNFIXED)
+                        && client.is_some_and(|(name, version)| {
+                            name != JAVA || is_before(version, [4, 0, 0])
+                        }))
+            }
+        }
+    }
+
+    /// What to say of its cause in a system that it is not known to affect.
+    #[must_use]
+    pub fn resemblance(&self) -> String {
+        format!(
+            "This resembles a published bug of {}: see {} for details. {} This finding counts as new, because the history names no release that has that bug.",
+            self.owner, self.link, self.remedy
+        )
+    }
+
     /// The bug that has this cause.
     #[must_use]
     pub fn of(cause: &str) -> Option<Published> {

@@ -113,6 +113,7 @@ pub(crate) async fn decide(
         Triages::of(&store).decide(Triage {
             cluster,
             exact,
+            by_client: true,
             signature,
             status,
             ticket: given(ticket),

@@ -86,17 +86,29 @@ impl Index {
             groups.entry((row.subject.name.clone(), row.signature.clone())).or_default().push(row);
         }
         let mut known = Vec::new();
-        for ((cluster, signature), rows) in groups {
+        let mut with_any_client: BTreeMap<(&str, &str), Vec<&Row>> = BTreeMap::new();
+        for row in groups.values().flatten() {
+            with_any_client
+                .entry((row.subject.without_client(), &row.signature))
+                .or_default()
+                .push(row);
+        }
+        for ((cluster, signature), rows) in &groups {
             let (Some(first), Some(last)) = (rows.first(), rows.last()) else { continue };
-            let finding = newest(&db, &last.run, &signature)?;
-            let versions = counted(&cluster, &rows, &judged, |one| cluster_parts(&one.cluster).1);
-            let mut clients = counted(&cluster, &rows, &judged, |one| {
-                one.client.as_deref().unwrap_or(USUAL_CLIENT)
-            });
+            let finding = newest(&db, &last.run, signature)?;
+            let own = judged.iter().filter(|one| one.subject.name == *cluster);
+            let versions = counted(&Vec::from_iter(rows), own, |one| cluster_parts(&one.cluster).1);
+            // Whether other libraries have it too says whose bug it is.
+            let tested = last.subject.without_client();
+            let alike = judged.iter().filter(|one| one.subject.without_client() == tested);
+            let mut clients =
+                counted(&with_any_client[&(tested, signature.as_str())], alike, |one| {
+                    one.client.as_deref().unwrap_or(USUAL_CLIENT)
+                });
             if clients.iter().all(|one| one.version == USUAL_CLIENT) {
                 clients.clear();
             }
-            let triage = Triage::on(&triages, &last.subject, &signature);
+            let triage = Triage::on(&triages, &last.subject, signature);
             let seen = KnownFinding {
                 finding,
                 first: seen(first),
@@ -107,7 +119,7 @@ impl Index {
                 clients,
                 status: Triage::status(triage, last.started_ms),
                 ticket: triage.and_then(|triage| triage.ticket.clone()),
-                cluster,
+                cluster: cluster.clone(),
                 driver: last.subject.driver.clone(),
             };
             known.push((last.started_ms, seen));
@@ -189,17 +201,16 @@ fn judged(db: &Connection) -> Result<Vec<Judged>, IndexError> {
 
 const USUAL_CLIENT: &str = "librdkafka";
 
-fn counted(
-    tested: &str,
-    rows: &[Row],
-    judged: &[Judged],
+fn counted<'a>(
+    rows: &[&Row],
+    judged: impl Iterator<Item = &'a Judged>,
     by: fn(&Judged) -> &str,
 ) -> Vec<VersionSeen> {
     let names: BTreeSet<&str> = rows.iter().map(|row| row.name.as_str()).collect();
     let mut versions: BTreeMap<&str, VersionSeen> = BTreeMap::new();
-    for one @ Judged { subject, cluster, name, of, client } in judged {
+    for one @ Judged { cluster, name, of, client, .. } in judged {
         let version = by(one);
-        if subject.name == tested && names.contains(name.as_str()) {
+        if names.contains(name.as_str()) {
             let runs = rows
                 .iter()
                 .filter(|r| r.cluster == *cluster && r.name == *name && r.client == *client)

@@ -293,7 +293,15 @@ fn a_finding_is_one_line_for_all_runs_and_comes_back_after_it_was_fixed() {
     let decide = |status, ticket: Option<&str>| {
         let (cluster, signature) = ("testbed".to_owned(), "cut-by-leader".to_owned());
         let ticket = ticket.map(str::to_owned);
-        triages.decide(Triage { cluster, exact: false, signature, status, ticket, decided: at(10) })
+        triages.decide(Triage {
+            by_client: true,
+            cluster,
+            exact: false,
+            signature,
+            status,
+            ticket,
+            decided: at(10),
+        })
     };
     let refused = decide(FindingStatus::Reported, Some("file:///etc/passwd"));
     assert!(matches!(refused, Err(StoreError::BadTicket { .. })));
@@ -408,4 +416,34 @@ fn a_reported_finding_keeps_its_ticket_until_it_is_opened_again() {
     // As release 0.3.0 wrote it.
     triages.decide(Triage { exact: false, ..reported }).unwrap();
     assert_eq!((ticket("app:billing").as_deref(), ticket("testbed")), (Some(url), None));
+}
+
+#[test]
+fn a_decision_holds_for_its_own_client_library_unless_an_earlier_release_made_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, index) = opened(&dir);
+    finished(&store, "a", 1, "invalid", "1");
+    let header = json!({"perjury": "history", "cluster": {"driver": "testbed"}, "plan": {"client_library": "sarama 1.0"}});
+    fs::write(finished(&store, "a", 2, "invalid", "1").history_path(), format!("{header}\n"))
+        .unwrap();
+    index.reindex().unwrap();
+    for (by_client, of_other) in [(false, FindingStatus::Fixed), (true, FindingStatus::Open)] {
+        let (cluster, signature) = ("testbed".to_owned(), "cut-by-leader".to_owned());
+        let status = FindingStatus::Fixed;
+        Triages::of(&store)
+            .decide(Triage {
+                cluster,
+                exact: true,
+                by_client,
+                signature,
+                status,
+                ticket: None,
+                decided: at(10),
+            })
+            .unwrap();
+        let mut all = index.findings().unwrap();
+        all.sort_by_key(|one| one.cluster.len());
+        let told = all.iter().map(|one| (one.cluster.as_str(), one.status, one.clients.len()));
+        assert_eq!(Vec::from_iter(told), [("testbed", status, 2), ("testbed+sarama", of_other, 2)]);
+    }
 }

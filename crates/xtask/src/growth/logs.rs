@@ -144,3 +144,35 @@ pub(super) fn unhealed_faults(script: &mut Script, rounds: u64) {
         script.poll(1, KEY, 2 * n..2 * n + 2);
     }
 }
+
+/// One election loses all records but the first, and a consumer passes over every tenth of those that follow.
+pub(super) fn one_cause_and_others(script: &mut Script, records: u64) {
+    let leads = |node: u64| json!({"topic": "orders", "partition": 0, "node": node, "step": "leads", "epoch": node, "start": node, "line": "leads"});
+    script.note("cluster", "replica", leads(0));
+    script.note("cluster", "isr", json!({"topic": "orders", "partition": 0, "isr": [0, 1]}));
+    script.send(KEY, 0..1);
+    for at in 1..records {
+        let lost = 2 * records + at;
+        script.ok(2, "send", json!([["send", KEY, lost]]), json!([["send", KEY, [at, lost]]]));
+    }
+    script.note("cluster", "replica", leads(1));
+    script.send(KEY, 1..2 * records);
+    for first in (0..2 * records).step_by(10) {
+        script.poll(1, KEY, (first..first + 10).filter(|at| *at < records || at % 10 != 5));
+    }
+}
+
+/// Each place at which a broker throws is a finding.
+pub(super) fn many_findings(script: &mut Script, findings: u64) {
+    for n in 0..findings {
+        let line =
+            format!("java.lang.IllegalStateException\n\tat kafka.Log{n}.append(Log.scala:1)");
+        script.note(
+            "cluster",
+            "log",
+            json!({"node": 1, "level": "error", "stream": "stdout", "line": line}),
+        );
+        script.send(KEY, 100 * n..100 * (n + 1));
+        script.poll(1, KEY, (100 * n..100 * (n + 1)).filter(|at| at % 100 != 50));
+    }
+}

@@ -32,6 +32,8 @@ const CHECKED: &[Shape] = &[
     ("stale-ends", logs::stale_ends, 3_000),
     ("lookups-by-time", logs::lookups_by_time, 3_000),
     ("failovers", logs::failovers, 1_500),
+    ("one-cause-and-others", logs::one_cause_and_others, 10_000),
+    ("many-findings", logs::many_findings, 100),
     ("unhealed-faults", logs::unhealed_faults, 3_000),
     ("redeliveries", groups::redeliveries, 2_000),
     ("commits-timed-out", groups::commits_timed_out, 2_000),

@@ -132,10 +132,13 @@ impl<'a> Reader<'a> {
     pub(super) fn untrue(&self, text: &str, scope: Scope<'_>) -> Vec<String> {
         let mut untrue = Vec::new();
         // What others have published says nothing about this history.
-        let own = PUBLISHED.iter().fold(text.to_owned(), |text, bug| {
-            let (plain, bug) = (text.replace('`', ""), bug.to_string());
-            if plain.contains(&bug) { plain.replace(&bug, "") } else { text }
-        });
+        let own = PUBLISHED.iter().flat_map(|bug| [bug.to_string(), bug.resemblance()]).fold(
+            text.to_owned(),
+            |text, bug| {
+                let plain = text.replace('`', "");
+                if plain.contains(&bug) { plain.replace(&bug, "") } else { text }
+            },
+        );
         let in_digits = self
             .without_quotations(&own)
             .replace("None of ", "0 of ")

@@ -4,6 +4,7 @@ use super::facts::Facts;
 use perjury_checker::Report;
 use perjury_checker::ledger::{FateOffsets, Fates, OffsetRanges, PartitionLedger, Place};
 use perjury_checker::report::Anomaly;
+use perjury_report::harm::Harm;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A fate of the ledger, an anomaly, or another figure of the report.
@@ -95,6 +96,7 @@ pub(super) fn all(report: &Report, facts: &Facts) -> Vec<Counted> {
         let (name, count, places) = (name.clone(), listed(anomaly), places(anomaly));
         all.push(Counted { name, count, places, of_records, is_figure: false });
     }
+    all.extend(of_findings(report));
     let coverage = &report.coverage;
     // The kinds of cycles are counted together, but for the one that is named first.
     let cycles = report.anomalies.iter().filter(|(name, one)| {
@@ -124,6 +126,45 @@ pub(super) fn all(report: &Report, facts: &Facts) -> Vec<Counted> {
         of_records: false,
         is_figure: true,
     }));
+    all
+}
+
+/// The harm of each finding, and its cases of an anomaly that it shares. The tests of the program recount the harm.
+fn of_findings(report: &Report) -> Vec<Counted> {
+    let mut all = Vec::new();
+    let own = |finding: &perjury_checker::finding::Finding| {
+        let only_cases =
+            || Harm { cases: [(finding.anomaly.clone(), finding.count)].into(), ..Harm::default() };
+        let cases = perjury_report::harm::cases(report, finding, &finding.anomaly);
+        (
+            Harm::of(report, finding).unwrap_or_else(only_cases),
+            cases.map(|all| places(&all)).unwrap_or_default(),
+        )
+    };
+    let total = report.findings.iter().map(|one| own(one).0).fold(Harm::default(), Harm::and);
+    for (harm, places) in report.findings.iter().map(own).chain([(total, Vec::new())]) {
+        let figures = [
+            ("lost", harm.records_lost),
+            ("duplicated", harm.records_duplicated),
+            ("deleted key", harm.deleted_keys_returned),
+            ("tombstones", harm.deleted_keys_returned),
+            ("input", harm.inputs_processed_twice),
+            ("record", harm.aborted_records_read),
+            ("aborted transaction", harm.aborted_transactions_read),
+            ("transaction", harm.partial_transactions),
+            ("group", harm.groups_stuck),
+        ];
+        let figures = figures.map(|(name, count)| (name.to_owned(), count, true));
+        let cases = harm.cases.into_iter().map(|(name, count)| (name, count, false));
+        let own = figures.into_iter().chain(cases).filter(|(_, count, _)| *count > 0);
+        all.extend(own.map(|(name, count, is_figure)| Counted {
+            name,
+            count,
+            places: places.clone(),
+            of_records: false,
+            is_figure,
+        }));
+    }
     all
 }
 
@@ -177,7 +218,12 @@ impl Counted {
             false => at.ranges.is_empty() || place.offsets.ranges == at.ranges,
         };
         named.len() == at.partitions.len()
-            && named.iter().map(|place| place.count).sum::<u64>() == count
+            && count
+                == if self.is_figure && named.len() == self.places.len() {
+                    self.count
+                } else {
+                    named.iter().map(|place| place.count).sum()
+                }
             && named.iter().all(has_offsets)
     }
 }

@@ -7,6 +7,7 @@ use perjury_checker::finding::{Finding, Link, Step};
 use perjury_checker::ledger::{Ledger, OffsetRanges, Tone};
 use perjury_checker::report::Anomaly;
 use perjury_checker::{Report, Verdict};
+use perjury_report::harm::Harm;
 
 pub(super) fn untrue(reader: &Reader<'_>) -> Vec<String> {
     let report = reader.report;
@@ -93,8 +94,15 @@ fn of_anomaly(anomaly: &Anomaly) -> impl Iterator<Item = &'static str> {
 
 fn of_finding(report: &Report, finding: &Finding) -> impl Iterator<Item = &'static str> {
     let anomaly = report.anomalies.get(&finding.anomaly);
+    let cases = |one: &Finding| Harm::of(report, one)?.cases.get(&finding.anomaly).copied();
+    let sharing = report.findings.iter().filter(|one| one.is_about(&finding.anomaly));
+    let in_findings: u64 = sharing.map(|one| cases(one).unwrap_or(one.count)).sum();
     unless([
-        (anomaly.is_some_and(|one| listed(one) == finding.count), "its anomaly has another count"),
+        (
+            anomaly.is_some_and(|one| one.violations == 0 || listed(one) == in_findings),
+            "its anomaly has another count",
+        ),
+        (cases(finding).is_none_or(|own| own == finding.count), "its harm has another count"),
         (
             finding.explains.iter().all(|name| report.anomalies.contains_key(name)),
             "it explains what was not found",
@@ -107,7 +115,10 @@ fn of_link(reader: &Reader<'_>, link: &Link) -> impl Iterator<Item = &'static st
     let row = link.op.and_then(|op| reader.facts.row(op));
     let broker = link.node.map(i64::from);
     let was_hit = |broker: i64| {
-        row.is_some_and(|row| items(&row["value"]["nodes"]).any(|hit| *hit == broker))
+        row.is_some_and(|row| {
+            items(&row["value"]["nodes"]).any(|hit| *hit == broker)
+                || (row["f"] == "log" && row["value"]["node"] == broker)
+        })
     };
     let has_time = |ns: i64| {
         row.is_none_or(|row| row["time"] == ns || row["value"]["at"] == ns)

@@ -142,8 +142,20 @@ fn of_finding<'a>(reader: &Reader<'_>, finding: &'a Finding) -> Vec<OfCase<'a>> 
 fn omissions(report: &Report, ticket: &str) -> Vec<String> {
     let (Some(ledger), Some(answer)) = (&report.ledger, &report.answer) else { return Vec::new() };
     let mut all = Vec::new();
-    for (what, count) in [("lost", ledger.fates.lost), ("duplicated", ledger.fates.duplicated)] {
-        for text in [&report.headline, &answer.records, ticket] {
+    // Beside other findings, a ticket has the records of its own.
+    let is_apart = perjury_report::harm::first_only(report).findings.len() < report.findings.len();
+    let own = report
+        .findings
+        .first()
+        .filter(|_| is_apart)
+        .and_then(|first| perjury_report::harm::Harm::of(report, first));
+    let (lost, duplicated) = own.map(|harm| (harm.records_lost, harm.records_duplicated)).unzip();
+    for (what, total, own) in
+        [("lost", ledger.fates.lost, lost), ("duplicated", ledger.fates.duplicated, duplicated)]
+    {
+        for (text, count) in
+            [(&*report.headline, total), (&answer.records, total), (ticket, own.unwrap_or(total))]
+        {
             if count > 0 && !numbers(text).iter().any(|stated| stated.unsigned_abs() == count) {
                 all.push(format!("{text:?} does not state that {count} records were {what}"));
             }

@@ -58,9 +58,7 @@ impl Case<'_> {
 
     /// The example's record.
     fn record(&self, ctx: &Context<'_>) -> Option<(KeyId, Slot)> {
-        let (key, value) = (ctx.key_named(self.key)?, self.example.value.as_ref()?);
-        let value = ctx.history.value_id(value)?;
-        Some((key, ctx.index.key(key).slot_of_record(self.example.offset, value)?))
+        super::record_of(ctx, self.example)
     }
 }
 
@@ -89,7 +87,7 @@ fn is_failover(finding: &Finding) -> bool {
 }
 
 /// The example's topic-partition, if this shard has it.
-pub(super) fn own_key<'e>(ctx: &Context<'_>, example: &'e Example) -> Option<&'e str> {
+fn own_key<'e>(ctx: &Context<'_>, example: &'e Example) -> Option<&'e str> {
     example.key.as_deref().filter(|key| ctx.history.owns_offset(ctx.key_named(key), example.offset))
 }
 

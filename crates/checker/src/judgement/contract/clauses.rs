@@ -86,6 +86,10 @@ fn rests_on_logs(clause: Clause) -> bool {
     )
 }
 
+const RUNS: &str = "A broker that is started serves until it is stopped, whatever its clients, its peers and the network do.";
+const LOGGED: &str = "An error in a log breaks no promise to clients by itself, but points to a defect of the broker.";
+const INTERLEAVED: &str = "Producers share a partition: other records may lie between two sends, even inside a transaction (KIP-98).";
+
 fn promise(p: &Promises, clause: Clause) -> Ruling {
     match clause {
         Clause::Durability => durability(p),
@@ -100,14 +104,13 @@ fn promise(p: &Promises, clause: Clause) -> Ruling {
         Clause::PositionWithinPoll => within_poll(),
         Clause::SendOrderBetween => send_order_between(p),
         Clause::SendOrderWithin => send_order_within(p),
-        Clause::Interleaving => ruling(
-            Allowed,
-            "Producers share a partition: other records may lie between two sends, even inside a transaction (KIP-98).",
-        ),
+        Clause::Interleaving => ruling(Allowed, INTERLEAVED),
         Clause::EventuallyRead => ruling(
             Unspecified,
             "An acknowledged record that has not been read yet is not necessarily lost: nothing limits how far a consumer may lag.",
         ),
+        Clause::BrokerRuns => ruling(Violation, RUNS),
+        Clause::BrokerAssertions => ruling(Unspecified, LOGGED),
         Clause::RealTimeOrder => real_time_order(p),
         Clause::Integrity => ruling(
             Violation,

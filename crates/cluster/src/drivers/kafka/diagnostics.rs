@@ -170,6 +170,6 @@ mod tests {
             brokers: None,
         };
         let cause = explain(&symptoms).unwrap();
-        assert!(cause.to_string().ends_with("min.insync.replicas: Not a number"), "{cause}");
+        assert!(cause.to_string().ends_with("min.insync.replicas: Not a number›"), "{cause}");
     }
 }

@@ -1,0 +1,173 @@
+//! The search for causes: take cases that nothing explains, prove them, set aside all within the reach of those proofs, and repeat.
+
+use super::provers::{self, Charge};
+use crate::cold::Order;
+use crate::facts::Context;
+use crate::facts::questions::Question;
+use crate::facts::reach::{Damage, Reach, Reached, Reaches, Sorting};
+use crate::judgement::judge;
+use crate::observations::{Message, Renumber};
+use crate::rules::{RULES, Rule};
+use perjury_history::KeyId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The sizes of the samples of one anomaly in one topic-partition. One proof often reaches all cases, so the first are small.
+const SAMPLES: [usize; 8] = [2, 32, 256, 1024, 1024, 1024, 1024, 1024];
+/// A proof may take a pass over the history. The proofs of one round of samples may cost this many events together.
+const EVENTS_PER_ROUND: usize = 100_000_000;
+/// How many cases a round may have however long the history is.
+const ROUND_MIN: usize = 64;
+
+/// An anomaly whose causes are sought.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Sought {
+    pub(super) anomaly: String,
+    /// If so, its legal cases are left out.
+    pub(super) is_violation: bool,
+}
+
+impl Message for Sought {}
+
+impl Sought {
+    /// Cycles and impossible answers have none that could be run again.
+    pub(super) fn rule(&self) -> Option<&'static Rule> {
+        RULES.iter().find(|rule| rule.entry.name == self.anomaly)
+    }
+}
+
+/// What speaks for one signature.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Evidence {
+    pub(super) reaches: Vec<(Option<KeyId>, Reach)>,
+    /// A case that proves the cause. Without one, the others only fit it, which explains nothing.
+    pub(super) witness: Option<Charge>,
+}
+
+impl Evidence {
+    fn witnessed_by(&mut self, other: Option<Charge>) {
+        let rank = |one: &Charge| {
+            (
+                !one.sought.is_violation,
+                one.example.ops.clone(),
+                one.example.key.clone(),
+                one.example.offset,
+            )
+        };
+        self.witness = self.witness.take().into_iter().chain(other).min_by_key(rank);
+    }
+}
+
+impl Message for Evidence {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        self.witness.renumber(with);
+    }
+}
+
+pub(super) const EVIDENCE: Question<Vec<Sought>, Vec<(String, Evidence)>> =
+    Question::new("reaches", |ctx, sought| {
+        let mut search = Search { ctx, all: BTreeMap::new(), proved: Vec::new() };
+        for one in sought {
+            let Some(rule) = one.rule() else { continue };
+            if provers::of(ctx, one).next().is_some() {
+                search.prove(rule, one);
+            }
+            if one.is_violation && sought.len() > 1 {
+                search.note_unexplained(rule);
+            }
+        }
+        search.all.into_iter().collect()
+    });
+
+/// The evidence of all shards, by signature.
+pub(super) fn evidence(
+    ctx: &Context<'_>,
+    shards: &[u32],
+    sought: &[Sought],
+) -> BTreeMap<String, Evidence> {
+    let mut all = BTreeMap::<String, Evidence>::new();
+    for (signature, one) in ctx.ask(shards.iter().copied(), &EVIDENCE, sought.to_vec()).flatten() {
+        let merged = all.entry(signature).or_default();
+        merged.reaches.extend(one.reaches);
+        merged.witnessed_by(one.witness);
+    }
+    for one in all.values_mut() {
+        one.reaches.order_by(Ord::cmp);
+        one.reaches.dedup();
+    }
+    all
+}
+
+struct Search<'c> {
+    ctx: &'c Context<'c>,
+    all: BTreeMap<String, Evidence>,
+    /// The reaches of all proofs so far.
+    proved: Vec<(Option<KeyId>, Reach)>,
+}
+
+impl Search<'_> {
+    /// Sets aside what is proved, and the cases that were `tried`.
+    fn sorting(&self, tried: &[(Option<KeyId>, Reach)], sample: Option<usize>) -> Sorting {
+        let aside = Reached { signature: String::new(), reaches: [&self.proved, tried].concat() };
+        Sorting { reaches: Arc::new(Reaches::by_partition(&[aside])), findings: 1, sample }
+    }
+
+    fn prove(&mut self, rule: &Rule, sought: &Sought) {
+        let (ctx, mut tried) = (self.ctx, Vec::new());
+        let round = (EVENTS_PER_ROUND / ctx.history.whole_len().max(1)).max(ROUND_MIN);
+        let most = round.div_ceil(ctx.history.keys_len().max(1));
+        for size in SAMPLES.map(|size| size.min(most)) {
+            let samples =
+                judge::sorted(ctx, rule, sought.is_violation, self.sorting(&tried, Some(size)));
+            let is_all = samples.values().all(|found| found.count() <= size as u64);
+            let cases = Vec::from_iter(samples.into_values().flat_map(|found| found.sample()));
+            let seen = provers::observe(ctx, cases.iter().map(|(_, example)| example));
+            for (digest, example) in cases {
+                let key = example.key.as_deref().and_then(|name| ctx.key_named(name));
+                let with_own = |more: Vec<Reach>| {
+                    more.into_iter().chain([Reach::Case(digest)]).map(move |reach| (key, reach))
+                };
+                let charge = Charge { sought: sought.clone(), example };
+                tried.push((key, Reach::Case(digest)));
+                for fit in provers::fits(ctx, &charge) {
+                    self.all
+                        .entry(fit.cause.to_owned())
+                        .or_default()
+                        .reaches
+                        .extend(with_own(fit.reach));
+                }
+                if let Some(proof) = provers::prove(ctx, &seen, &charge) {
+                    self.proved.extend(with_own(proof.reach.clone()));
+                    let evidence = self.all.entry(proof.cause.to_owned()).or_default();
+                    evidence.reaches.extend(with_own(proof.reach));
+                    evidence.witnessed_by(Some(charge));
+                }
+            }
+            if is_all {
+                break;
+            }
+        }
+    }
+
+    /// A violation without a cause still accounts for the other cases about its own record.
+    fn note_unexplained(&mut self, rule: &Rule) {
+        let Some(left) = judge::sorted(self.ctx, rule, true, self.sorting(&[], None)).remove(&1)
+        else {
+            return;
+        };
+        let reaches = &mut self.all.entry(rule.entry.name.to_owned()).or_default().reaches;
+        for (key, extent) in left.extents() {
+            for &[first, last] in &extent.records.0 {
+                reaches
+                    .extend(Damage::ALL.map(|damage| (key, Reach::offsets(damage, first, last))));
+            }
+            reaches.extend(
+                extent
+                    .transactions
+                    .iter()
+                    .map(|&writer| (key, Reach::Transaction { damage: rule.damage, writer })),
+            );
+        }
+    }
+}

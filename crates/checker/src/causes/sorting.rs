@@ -1,0 +1,286 @@
+//! Sorts every case, and every damaged record of the ledger, into the first finding that reaches it.
+
+use super::provers::Charge;
+use super::search::{self, Sought};
+use super::{Proof, reads};
+use crate::catalogue::brief::{self, Cause};
+use crate::cold::Order;
+use crate::facts::Context;
+use crate::facts::questions::Question;
+use crate::facts::reach::{Damage, Reached, Reaches, Sorting, Subject};
+use crate::judgement::found::Found;
+use crate::judgement::judge;
+use crate::names::{self, cause};
+use crate::observations::{Message, Op, Renumber};
+use crate::phrases::{OF_LOSS, places_of, ranked};
+use crate::report::{Anomaly, Example, Report};
+use crate::rules::Unit;
+use perjury_history::Kind;
+use perjury_report::harm::Harm;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Causes of which some cases look like those of others, but not the other way round. They have the first claim on a case.
+const FIRST: [Cause; 11] = [
+    cause::OLD_PRODUCER_ACCEPTED,
+    cause::LATE_END_OF_TRANSACTION,
+    cause::LATE_OFFSETS_OVERWROTE,
+    cause::MARKER_MISSING,
+    cause::ABORTED_RECORDS_SERVED,
+    cause::PRODUCER_EPOCH_RAISED,
+    cause::RETRY_APPENDED_AGAIN,
+    cause::DEPOSED_LEADER_ANSWERS,
+    cause::OLDER_COMMIT_ANSWERED,
+    cause::END_OF_LOG_COMMITTED,
+    cause::REBALANCE_DID_NOT_WAIT,
+];
+
+/// The cases of one finding.
+#[derive(Default)]
+pub(super) struct Group {
+    pub(super) signature: String,
+    pub(super) cause: Option<Cause>,
+    /// Its cases of each anomaly.
+    pub(super) parts: Vec<(String, Anomaly)>,
+    pub(super) harm: Harm,
+    /// A case that proves the cause, or the proof if that rests on several.
+    pub(super) witness: Option<Charge>,
+    pub(super) proof: Option<Proof>,
+}
+
+/// The findings that may take cases, in their order: the proved ones, those of unexplained violations, and the causes of legal cases.
+/// What a cluster may do explains no violation.
+type Request = (Vec<Sought>, Vec<Reached>);
+
+/// What one shard has for each of these, by position.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Sorted {
+    cases: Vec<(usize, String, Found)>,
+    lost: BTreeMap<usize, u64>,
+    duplicated: BTreeMap<usize, u64>,
+    /// The aborted transactions of which nobody received some record.
+    hidden: BTreeSet<i64>,
+}
+
+impl Message for Sorted {
+    fn renumber(&mut self, with: Renumber<'_>) {
+        self.cases.iter_mut().for_each(|(.., found)| found.renumber(with));
+    }
+}
+
+pub(super) const SORTED: Question<Request, Sorted> =
+    Question::new("sorted", |ctx, (sought, findings)| {
+        let (reaches, mut sorted) = (Arc::new(Reaches::new(findings)), Sorted::default());
+        for one in sought {
+            let Some(rule) = one.rule() else { continue };
+            let own = findings.iter().position(|finding| finding.signature == one.anomaly);
+            let sorting = Sorting {
+                reaches: reaches.clone(),
+                findings: own.unwrap_or(findings.len()),
+                sample: None,
+            };
+            let all = judge::sorted(ctx, rule, one.is_violation, sorting).into_iter();
+            sorted.cases.extend(
+                all.filter(|(at, _)| *at < findings.len())
+                    .map(|(at, found)| (at, one.anomaly.clone(), found)),
+            );
+        }
+        for page in ctx.fates() {
+            for (records, damage, counts) in [
+                (&page.lost, Damage::Missing, &mut sorted.lost),
+                (&page.duplicated, Damage::Misplaced, &mut sorted.duplicated),
+            ] {
+                let subjects = records.iter().map(|one| {
+                    Subject::record(ctx, Some(page.id), damage, Some(one.slot), one.offset)
+                });
+                subjects
+                    .filter_map(|one| reaches.find(one))
+                    .for_each(|at| *counts.entry(at).or_default() += 1);
+            }
+        }
+        if sought.iter().any(|one| one.anomaly == names::G1A && one.is_violation) {
+            sorted.hidden = hidden(ctx);
+        }
+        sorted
+    });
+
+fn hidden(ctx: &Context<'_>) -> BTreeSet<i64> {
+    let mut all = BTreeSet::new();
+    let is_known =
+        ctx.around.final_read.as_ref().is_some_and(|read| read.completed) && !ctx.is_removing;
+    let is_aborted = |row: &usize| {
+        is_known && (ctx.history.op(*row), ctx.history.kind(*row)) == (Op::Txn, Kind::Fail)
+    };
+    for row in ctx.index.data_completions().filter(is_aborted) {
+        ctx.index.for_each_write(row, |key, slot, _| {
+            if ctx.index.owns(key) && !ctx.index.key(key).was_polled(slot) {
+                all.extend(i64::try_from(ctx.history.number(row)));
+            }
+        });
+    }
+    all
+}
+
+/// The findings of these anomalies; none while answers of shards are missing.
+pub(super) fn groups(ctx: &Context<'_>, report: &Report, sought: &[Sought]) -> Option<Vec<Group>> {
+    let shards = Vec::from_iter(ctx.history.every_shard());
+    let (mut groups, reached): (Vec<_>, Vec<_>) =
+        candidates(ctx, &shards, sought)?.into_iter().unzip();
+    let reaches = Reaches::new(&reached);
+    let answers = ctx.ask(shards, &SORTED, (sought.to_vec(), reached));
+    if ctx.is_waiting() {
+        return None;
+    }
+    let (mut cases, mut hidden) = (Vec::new(), BTreeSet::new());
+    for shard in answers {
+        shard.lost.into_iter().for_each(|(at, count)| groups[at].harm.records_lost += count);
+        shard
+            .duplicated
+            .into_iter()
+            .for_each(|(at, count)| groups[at].harm.records_duplicated += count);
+        hidden.extend(shard.hidden);
+        cases.extend(shard.cases);
+    }
+    for ((at, name), found) in merged(ctx, &groups, cases) {
+        let (Group { parts, harm, .. }, whole) = (&mut groups[at], &report.anomalies[&name]);
+        let count = |unit| found.harmed(unit).len() as u64;
+        harm.aborted_records_read += count(Unit::AbortedRecord);
+        harm.aborted_transactions_read += count(Unit::AbortedTransaction);
+        harm.partial_transactions +=
+            found.harmed(Unit::AbortedTransaction).intersection(&hidden).count() as u64;
+        harm.partial_transactions +=
+            if name == names::TORN_TRANSACTION { found.violations() } else { 0 };
+        harm.deleted_keys_returned += count(Unit::DeletedKey);
+        harm.inputs_processed_twice += count(Unit::RepeatedInput);
+        harm.groups_stuck += count(Unit::StuckGroup);
+        let (count, violations, places) =
+            (found.count(), found.violations(), found.places(ctx.history));
+        let mut examples = Vec::from_iter(found.sample().map(|(_, example)| example));
+        examples.iter_mut().for_each(Example::abridge);
+        parts.push((name, Anomaly { count, violations, places, examples, ..whole.clone() }));
+    }
+    for one in sought.iter().filter(|one| one.rule().is_none()) {
+        sort_examples(ctx, &reaches, &one.anomaly, &report.anomalies[&one.anomaly], &mut groups);
+    }
+    groups.retain(|group| !group.parts.is_empty());
+    complete_ledger(report, &mut groups);
+    Some(groups)
+}
+
+/// The findings of a [`Request`], as yet without cases.
+fn candidates(
+    ctx: &Context<'_>,
+    shards: &[u32],
+    sought: &[Sought],
+) -> Option<Vec<(Group, Reached)>> {
+    let mut evidence = search::evidence(ctx, shards, sought);
+    let of_fetches =
+        evidence.contains_key(cause::FETCH_BEGINS_TOO_LATE).then(|| reads::prove(ctx)).flatten();
+    let mut take = |signature: &str, cause: Option<Cause>| {
+        let search::Evidence { reaches, witness } = evidence.remove(signature).unwrap_or_default();
+        let proof = of_fetches.clone().filter(|proof| Some(proof.cause) == cause);
+        (
+            Group { signature: signature.to_owned(), cause, witness, proof, ..Group::default() },
+            Reached { signature: signature.to_owned(), reaches },
+        )
+    };
+    let mut all = Vec::from_iter(brief::all().map(|(cause, _)| take(cause, Some(cause))));
+    all.retain(|(group, _)| group.witness.is_some() || group.proof.is_some());
+    all.extend(sought.iter().filter(|one| one.is_violation).map(|one| take(&one.anomaly, None)));
+    all.order_by_key(|(group, _)| {
+        let is_legal = group.witness.as_ref().is_some_and(|one| !one.sought.is_violation);
+        let first = FIRST.iter().position(|cause| Some(*cause) == group.cause);
+        // Only what nothing else explains can be the fetches' own fault.
+        (is_legal, group.cause.is_none(), group.proof.is_some(), first.unwrap_or(FIRST.len()))
+    });
+    (!ctx.is_waiting()).then_some(all)
+}
+
+/// The cases of all shards by finding and anomaly. If causes took all cases of an anomaly, it keeps none of others.
+fn merged(
+    ctx: &Context<'_>,
+    groups: &[Group],
+    cases: Vec<(usize, String, Found)>,
+) -> BTreeMap<(usize, String), Found> {
+    let led = cases
+        .iter()
+        .filter(|(at, name, _)| groups[*at].cause.is_some() || groups[*at].signature == *name);
+    let led = BTreeSet::from_iter(led.map(|(at, ..)| *at));
+    let mut all = BTreeMap::<_, Found>::new();
+    for (at, name, found) in cases {
+        let own = || groups.iter().position(|group| group.signature == name);
+        let Some(at) = led.get(&at).copied().or_else(own) else { continue };
+        let entry = all.entry((at, name)).or_default();
+        *entry = std::mem::take(entry).merge(found, ctx.options.examples_max);
+    }
+    all
+}
+
+/// Sorts the cases of a search that is too costly to repeat. One belongs to the cause that exposed a transaction in it. Those
+/// that have no example stay unexplained.
+fn sort_examples(
+    ctx: &Context<'_>,
+    reaches: &Reaches,
+    name: &str,
+    whole: &Anomaly,
+    groups: &mut [Group],
+) {
+    let Some(own) = groups.iter().position(|group| group.signature == name) else { return };
+    let of_op = |op: &u64| {
+        let writer = usize::try_from(*op).ok().map(|row| ctx.history.number(row));
+        reaches.find(Subject {
+            key: None,
+            damage: Damage::Exposed,
+            offset: None,
+            writer,
+            digest: None,
+        })
+    };
+    let (examples, mut by_finding) =
+        (whole.listed_examples(), BTreeMap::<usize, Vec<Example>>::new());
+    let unlisted = whole.listed() - examples.len() as u64;
+    for (place, example) in examples.iter().enumerate() {
+        let stands_for_rest = unlisted > 0 && place + 1 == examples.len();
+        let at = example.ops.iter().filter_map(of_op).min().filter(|at| {
+            *at < own && groups[*at].cause.is_some() && example.key.is_none() && !stands_for_rest
+        });
+        by_finding.entry(at.unwrap_or(own)).or_default().push(example.clone());
+    }
+    for (at, examples) in by_finding {
+        let count = examples.len() as u64 + if at == own { unlisted } else { 0 };
+        let places = if count == whole.listed() {
+            whole.places.clone()
+        } else {
+            ranked(places_of(examples.iter()), count)
+        };
+        groups[at].parts.push((
+            name.to_owned(),
+            Anomaly { count, violations: count, places, examples, ..whole.clone() },
+        ));
+    }
+}
+
+/// Places the damaged records that nothing reaches, as those without an offset: in an unexplained finding of their kind, or else in
+/// the only one.
+fn complete_ledger(report: &Report, groups: &mut [Group]) {
+    let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
+    let mut complete = |total: u64, signs: &[&str], figure: fn(&mut Harm) -> &mut u64| {
+        let rest =
+            total.saturating_sub(groups.iter_mut().map(|group| *figure(&mut group.harm)).sum());
+        let of_kind =
+            Vec::from_iter(groups.iter_mut().filter(|group| {
+                group.parts.iter().any(|(name, _)| signs.contains(&name.as_str()))
+            }));
+        let is_only = of_kind.len() == 1;
+        if let Some(group) = of_kind.into_iter().find(|group| is_only || group.cause.is_none()) {
+            *figure(&mut group.harm) += rest;
+        }
+    };
+    complete(fates.lost, &OF_LOSS, |harm| &mut harm.records_lost);
+    complete(fates.duplicated, &[names::DUPLICATE], |harm| &mut harm.records_duplicated);
+    // The ledger has the tombstone of such a key as lost.
+    for Group { harm, .. } in groups {
+        harm.records_lost = harm.records_lost.saturating_sub(harm.deleted_keys_returned);
+    }
+}

@@ -1,0 +1,211 @@
+//! The reach of proofs: which cases a cause explains besides the one on which it was proved.
+//!
+//! Reaches pass between shards, so they number operations as the whole history does.
+
+use super::Context;
+use super::index::Slot;
+use crate::cold::Order;
+use crate::observations::Message;
+use perjury_history::KeyId;
+use rustc_hash::FxHashSet;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What is wrong with the record of a case. A proof that a record went missing does not explain a copy of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Damage {
+    /// A read did not return it.
+    Missing,
+    /// A read returned it, and should not have.
+    Exposed,
+    /// It is at the wrong offset, or at several.
+    Misplaced,
+    /// The case is not about the fate of a record.
+    Other,
+}
+
+impl Damage {
+    pub(crate) const ALL: [Damage; 4] =
+        [Damage::Missing, Damage::Exposed, Damage::Misplaced, Damage::Other];
+}
+
+/// Some cases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Reach {
+    /// Those about the offsets from `first` to `last` of the proof's topic-partition. A log that was cut gives out its offsets
+    /// again, so `writer` may say whose records are meant.
+    Records { damage: Damage, first: i64, last: i64, writer: Option<usize> },
+    /// Those about the records of a transaction, in any topic-partition.
+    Transaction { damage: Damage, writer: usize },
+    /// The one with this digest.
+    Case(i64),
+}
+
+impl Reach {
+    /// Whatever is at these offsets.
+    pub(crate) fn offsets(damage: Damage, first: i64, last: i64) -> Reach {
+        Reach::Records { damage, first, last, writer: None }
+    }
+
+    /// One record at one offset.
+    pub(crate) fn record(
+        ctx: &Context<'_>,
+        damage: Damage,
+        key: KeyId,
+        slot: Slot,
+        offset: i64,
+    ) -> Reach {
+        let writer = ctx.index.key(key).writer(slot).map(|row| ctx.history.number(row));
+        Reach::Records { damage, first: offset, last: offset, writer }
+    }
+
+    /// The transaction that ended in this row.
+    pub(crate) fn transaction(ctx: &Context<'_>, damage: Damage, row: usize) -> Reach {
+        Reach::Transaction { damage, writer: ctx.history.number(row) }
+    }
+}
+
+/// What one finding reaches.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Reached {
+    pub(crate) signature: String,
+    /// Each with the topic-partition of the case from which it follows.
+    pub(crate) reaches: Vec<(Option<KeyId>, Reach)>,
+}
+
+impl Message for Reached {}
+
+/// What a case is about.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Subject {
+    pub(crate) key: Option<KeyId>,
+    pub(crate) damage: Damage,
+    pub(crate) offset: Option<i64>,
+    pub(crate) writer: Option<usize>,
+    pub(crate) digest: Option<i64>,
+}
+
+impl Subject {
+    /// This record; without a slot, whichever is at this offset.
+    pub(crate) fn record(
+        ctx: &Context<'_>,
+        key: Option<KeyId>,
+        damage: Damage,
+        slot: Option<Slot>,
+        offset: Option<i64>,
+    ) -> Subject {
+        let table = key.map(|key| ctx.index.key(key));
+        let only = || {
+            let (table, offset) = table.zip(offset)?;
+            table
+                .slot_at_offset(offset)
+                .filter(|_| table.values_at(table.index_from(offset)).len() == 1)
+        };
+        let writer = slot.or_else(only).and_then(|slot| table?.writer(slot));
+        Subject {
+            key,
+            damage,
+            offset: offset.or_else(|| table?.first_offset(slot?)),
+            writer: writer.map(|row| ctx.history.number(row)),
+            digest: None,
+        }
+    }
+}
+
+struct Range {
+    first: i64,
+    last: i64,
+    /// The highest offset of this range and all before it.
+    highest: i64,
+    writer: Option<usize>,
+}
+
+/// A [`Reached`] that can be searched.
+#[derive(Default)]
+struct Table {
+    records: BTreeMap<(Option<KeyId>, Damage), Vec<Range>>,
+    transactions: FxHashSet<(Option<KeyId>, Damage, usize)>,
+    cases: FxHashSet<i64>,
+}
+
+/// The reaches of several findings. A case belongs to the first that reaches it.
+pub(crate) struct Reaches {
+    tables: Vec<Table>,
+    spans_partitions: bool,
+}
+
+impl Reaches {
+    pub(crate) fn new(findings: &[Reached]) -> Reaches {
+        Reaches::indexed(findings, true)
+    }
+
+    /// The same, but no proof reaches beyond its topic-partition. So it does not matter which others are in a shard.
+    pub(crate) fn by_partition(findings: &[Reached]) -> Reaches {
+        Reaches::indexed(findings, false)
+    }
+
+    fn indexed(findings: &[Reached], spans_partitions: bool) -> Reaches {
+        let table = |finding: &Reached| {
+            let mut table = Table::default();
+            for &(key, reach) in &finding.reaches {
+                match reach {
+                    Reach::Records { damage, first, last, writer } => {
+                        table.records.entry((key, damage)).or_default().push(Range {
+                            first,
+                            last,
+                            highest: last,
+                            writer,
+                        });
+                    }
+                    Reach::Transaction { damage, writer } => {
+                        table.transactions.insert((
+                            key.filter(|_| !spans_partitions),
+                            damage,
+                            writer,
+                        ));
+                    }
+                    Reach::Case(digest) => table.cases.extend([digest]),
+                }
+            }
+            for ranges in table.records.values_mut() {
+                ranges.order_by_key(|range| range.first);
+                (1..ranges.len()).for_each(|at| {
+                    ranges[at].highest = ranges[at].last.max(ranges[at - 1].highest)
+                });
+            }
+            table
+        };
+        Reaches { tables: findings.iter().map(table).collect(), spans_partitions }
+    }
+
+    /// The position of the first finding that reaches it.
+    pub(crate) fn find(
+        &self,
+        Subject { key, damage, offset, writer, digest }: Subject,
+    ) -> Option<usize> {
+        let has_record = |(ranges, offset): (&Vec<Range>, i64)| {
+            let before =
+                ranges[..ranges.partition_point(|range| range.first <= offset)].iter().rev();
+            before.take_while(|range| range.highest >= offset).any(|range| {
+                range.last >= offset && range.writer.zip(writer).is_none_or(|(a, b)| a == b)
+            })
+        };
+        let partition = key.filter(|_| !self.spans_partitions);
+        self.tables.iter().position(|table| {
+            digest.is_some_and(|digest| table.cases.contains(&digest))
+                || writer
+                    .is_some_and(|writer| table.transactions.contains(&(partition, damage, writer)))
+                || table.records.get(&(key, damage)).zip(offset).is_some_and(has_record)
+        })
+    }
+}
+
+/// Why a detector is run again. No case is kept in memory, so that is how all of them are sorted into findings.
+#[derive(Clone)]
+pub(crate) struct Sorting {
+    pub(crate) reaches: std::sync::Arc<Reaches>,
+    /// Only this many of the findings may take a case. What they leave is in the class with this number.
+    pub(crate) findings: usize,
+    /// Asks instead for a sample of this size from what they leave in each topic-partition.
+    pub(crate) sample: Option<usize>,
+}

@@ -1,0 +1,157 @@
+//! The failures of brokers themselves: processes that ended unasked, and stack traces in their logs.
+
+use super::Fault;
+use perjury_history::note::{ClusterNote, Exit, Observation};
+use perjury_history::{FaultType, Maintenance};
+use std::collections::BTreeMap;
+
+/// The end of a broker's process while clients were at work.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Crash {
+    pub(crate) row: usize,
+    pub(crate) node: i32,
+    pub(crate) exit: Exit,
+    /// Whether a fault had damaged its disk. Kafka halts when it has no usable log directory.
+    pub(crate) has_bad_disk: bool,
+}
+
+/// A panic, or an exception that stands for a defect of the code.
+#[derive(Debug, Clone)]
+pub(crate) struct Exception {
+    pub(crate) row: usize,
+    pub(crate) node: i32,
+    /// Its class without the package, or `panic`.
+    pub(crate) class: String,
+    /// The innermost method that is not the runtime's, or the source file of a panic. Lines change with every release.
+    pub(crate) place: String,
+    pub(crate) trace: String,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Failures {
+    pub(crate) crashes: Vec<Crash>,
+    pub(crate) exceptions: Vec<Exception>,
+    /// By node, the row of a start after which it has neither answered nor ended.
+    starting: BTreeMap<i32, usize>,
+    /// Those of them that the healing of a fault waited for in vain.
+    pub(crate) stuck: BTreeMap<i32, usize>,
+    /// Before and after the clients' work, Perjury starts and stops processes without a fault.
+    pub(super) is_running: bool,
+    /// By node, the last fault that ended its process.
+    ended_by: BTreeMap<i32, u64>,
+}
+
+impl Failures {
+    pub(super) fn see(&mut self, row: usize, note: &ClusterNote, faults: &[Fault]) {
+        let Some(node) = note.node else { return };
+        if self.is_running
+            && matches!(note.seen, Observation::NodeUp {} | Observation::NodeDown { .. })
+        {
+            self.starting.remove(&node);
+            self.stuck.remove(&node);
+        }
+        match &note.seen {
+            Observation::NodeStarted { .. } if self.is_running => {
+                self.starting.extend([(node, row)])
+            }
+            Observation::NodeDown { exit: Some(exit), .. } if self.is_running => {
+                self.ended(row, node, *exit, faults)
+            }
+            Observation::Log { line, .. } => {
+                let thrown = thrown(line).or_else(|| panicked(line));
+                self.exceptions.extend(thrown.map(|(class, place)| Exception {
+                    row,
+                    node,
+                    class,
+                    place,
+                    trace: line.clone(),
+                }));
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes the end of a fault. A quick restart may pass between two probes, so its witness counts as an answer too.
+    pub(super) fn healed(&mut self, nodes: &[i32], is_witnessed: bool) {
+        let started = self.starting.extract_if(.., |node, _| nodes.contains(node));
+        self.stuck.extend(started.filter(|_| !is_witnessed));
+    }
+
+    fn ended(&mut self, row: usize, node: i32, exit: Exit, faults: &[Fault]) {
+        use FaultType::{
+            BitFlip, DiskError, DiskFull, Kill, KillAll, LoseTail, Restart, RollingRestart, Stop,
+        };
+        let is_of_all = |fault: &Fault| {
+            fault.f == Maintenance::Upgrade.as_str()
+                || matches!(fault.f.parse(), Ok(KillAll | RollingRestart))
+        };
+        let hit = || {
+            faults.iter().rev().filter(|fault| {
+                fault.nodes.contains(&node) || fault.nodes.is_empty() || is_of_all(fault)
+            })
+        };
+        let ends_it = |fault: &&Fault| {
+            (is_of_all(fault)
+                || matches!(fault.f.parse(), Ok(Kill | Stop | Restart | LoseTail | BitFlip)))
+                && fault
+                    .healed
+                    .is_none_or(|healed| i64::try_from(exit.at_ns).is_ok_and(|at| at <= healed))
+        };
+        // A fault ends one process. If its successor ends too, by neither SIGKILL nor SIGTERM, the broker did not come back.
+        let was_signalled =
+            matches!(exit.signal.or(exit.code.map(|code| code.saturating_sub(128))), Some(9 | 15));
+        if hit().find(ends_it).is_some_and(|fault| {
+            self.ended_by.insert(node, fault.id) != Some(fault.id) || was_signalled
+        }) {
+            return;
+        }
+        let has_bad_disk = exit.code.is_some()
+            && hit().any(|fault| {
+                matches!(fault.f.parse(), Ok(BitFlip | DiskError | DiskFull | LoseTail))
+            });
+        self.crashes.push(Crash { row, node, exit, has_bad_disk });
+    }
+}
+
+/// The class and the place of the root cause in a stack trace of the JVM. Kafka has classes of its own for what a failover brings,
+/// and the runtime has them for I/O and timeouts. Those of the language itself mean a broken assumption.
+fn thrown(trace: &str) -> Option<(String, String)> {
+    let mut lines = trace.rsplit("\nCaused by: ").next()?.lines();
+    let head = lines.next()?;
+    let head = head
+        .strip_prefix("Exception in thread \"")
+        .and_then(|rest| rest.split_once("\" "))
+        .map_or(head, |(_, rest)| rest);
+    let (package, class) = head.split(':').next()?.trim().rsplit_once('.')?;
+    if !matches!(package, "java.lang" | "java.util" | "java.nio" | "scala")
+        || class == "InterruptedException"
+    {
+        return None;
+    }
+    let frames = lines.filter_map(|line| {
+        line.trim_start().strip_prefix("at ")?.split('(').next()?.rsplit('/').next()
+    });
+    let is_of_runtime = |frame: &&str| {
+        ["java.", "jdk.", "sun.", "scala."].iter().any(|prefix| frame.starts_with(prefix))
+    };
+    let mut names = frames.min_by_key(is_of_runtime)?.rsplit('.');
+    // Compilers number their lambdas, as in `$anonfun$onComplete$4`.
+    let method =
+        names.next()?.split('$').find(|part| !matches!(*part, "" | "anonfun" | "lambda"))?;
+    Some((name(class), name(&format!("{}.{method}", names.next()?.split('$').next()?))))
+}
+
+/// The same of Rust's `thread 'main' panicked at src/log.rs:3:5:`.
+fn panicked(line: &str) -> Option<(String, String)> {
+    let (file, _) =
+        line.split_once("thread '")?.1.split_once(" panicked at ")?.1.split_once(".rs:")?;
+    Some((
+        "panic".to_owned(),
+        name(file.rsplit(' ').next()?.rsplit("src/").next()?).replace('/', ".") + ".rs",
+    ))
+}
+
+/// A signature is one word in a list of known findings.
+fn name(text: &str) -> String {
+    text.chars().filter(|c| c.is_ascii_alphanumeric() || "._-/".contains(*c)).take(120).collect()
+}

@@ -1,0 +1,42 @@
+//! # What it is
+//! The process of a broker ended without a fault, or did not survive its restart.
+//!
+//! # How it is found
+//! From the exits of the processes that Perjury started (see `observations::failures`). In a watch, restarts are the operator's own.
+
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use crate::catalogue::brokers;
+use crate::facts::Context;
+use crate::facts::excuse::Excuse;
+use crate::observations::Crash;
+use crate::words;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &brokers::BROKER_CRASH,
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
+    is_exercised: |has| has.history.has_broker_processes(),
+    definite: None,
+};
+
+const BAD_DISK: &str = "A fault had damaged its disk, and a broker shuts down when it has no usable log directory (KIP-112).";
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    for crash in ctx.around.failures.crashes.iter().filter(|_| !ctx.around.is_watch) {
+        let excuse = crash.has_bad_disk.then(|| Excuse::unspecified(BAD_DISK));
+        tally.add(Case::new(ctx.at(crash.row, None), &[crash.row]).excuse(excuse), *crash);
+    }
+    tally.told(|Crash { row, node, exit, .. }| {
+        let when = words::duration(i64::try_from(exit.at_ns).unwrap_or(i64::MAX));
+        let mut example = ctx.note(None, None, [row], format!("Broker {node} went down {when} into the run ({exit}), although no fault had stopped that process."));
+        example.more.extend([("exit_code".into(), exit.code.into()), ("signal".into(), exit.signal.into())]);
+        example
+    })
+}

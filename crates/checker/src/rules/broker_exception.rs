@@ -1,0 +1,48 @@
+//! # What it is
+//! A broker logged a panic or an internal exception.
+//!
+//! # How it is found
+//! From the stack traces in the history (see `observations::failures`). Each class and place is a finding of its own.
+
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use crate::catalogue::brokers;
+use crate::facts::Context;
+use crate::observations::Exception;
+use perjury_report::harm::FINDING;
+use std::collections::BTreeSet;
+
+pub(crate) const RULE: Rule = Rule {
+    entry: &brokers::BROKER_EXCEPTION,
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let (mut tally, mut seen) = (Tally::new(ctx, RULE), BTreeSet::new());
+    for one in &ctx.around.failures.exceptions {
+        let is_repeated = !seen.insert(signature(one));
+        tally.add(Case::new(ctx.at(one.row, None), &[one.row]).weight(is_repeated.into()), one);
+    }
+    tally.told(|one| {
+        let mut example = ctx.note(None, None, [one.row], sentence(one));
+        example.more.insert(FINDING.into(), signature(one).into());
+        example
+    })
+}
+
+pub(crate) fn signature(one: &Exception) -> String {
+    format!("{}-in-{}", one.class, one.place)
+}
+
+/// It leaves out the message, which may quote private text.
+pub(crate) fn sentence(one: &Exception) -> String {
+    format!("Broker {} logged an internal error: {} in {}.", one.node, one.class, one.place)
+}

@@ -1,0 +1,50 @@
+//! # What it is
+//! A broker was started again after a fault, and never answered.
+//!
+//! # How it is found
+//! The healing of the fault waited for it in vain, and no probe got an answer until the run was done. That is a violation after the
+//! budget `recovery_ms`, or else after 60 s.
+
+use super::durations::{lasting, ns};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use crate::catalogue::brokers;
+use crate::facts::Context;
+use crate::facts::excuse::Excuse;
+use crate::words;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &brokers::STUCK_BROKER,
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
+    is_exercised: |has| has.history.has_broker_processes(),
+    definite: None,
+};
+
+const TOO_SOON: &str =
+    "The run ended before the broker had used up its time, which --budget recovery_ms sets.";
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let (around, mut tally) = (ctx.around, Tally::new(ctx, RULE));
+    for (&node, &row) in
+        around.failures.stuck.iter().filter(|_| around.is_done && around.interrupted.is_none())
+    {
+        let took =
+            ctx.history.time(row).zip(around.end).map_or(0, |(from, to)| around.between(from, to));
+        let excuse = (took <= ns(ctx.promises.budgets.recovery_ms.unwrap_or(60_000)))
+            .then(|| Excuse::unspecified(TOO_SOON));
+        tally.add(Case::new(ctx.at(row, None), &[row]).excuse(excuse), (node, row, took));
+    }
+    tally.told(|(node, row, took)| {
+        let text = format!(
+            "Broker {node} was started again, and had not answered when the run ended {} later.",
+            words::duration(took)
+        );
+        lasting(ctx.note(None, None, [row], text), took)
+    })
+}

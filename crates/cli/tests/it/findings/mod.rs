@@ -1,0 +1,176 @@
+//! A finding is one bug: a known one hides no other, and its harm is its own.
+
+mod brokers;
+mod harm;
+mod planted;
+
+use crate::support::{binary, ended, stderr, stdout};
+use serde_json::Value;
+use std::fs;
+
+const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/recordings");
+
+/// The header and the rows of a history.
+#[derive(Clone)]
+struct Recording(Vec<Value>);
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// A record as its topic-partition and its value.
+type Record = (String, i64);
+
+fn sent(row: &Value) -> Vec<Record> {
+    let sends = items(&row["value"]).filter(|step| step[0] == "send");
+    sends
+        .map(|step| {
+            (step[1].as_str().unwrap().into(), step[2].as_i64().or(step[2][1].as_i64()).unwrap())
+        })
+        .collect()
+}
+
+/// A send that completes with an error may have been acknowledged in part.
+fn acknowledged(row: &Value) -> Vec<Record> {
+    let sends = items(&row["value"]).filter(|step| step[0] == "send").zip(sent(row));
+    sends
+        .filter(|(step, _)| row["type"] == "ok" && step[2].is_array())
+        .map(|(_, record)| record)
+        .collect()
+}
+
+fn polled(row: &Value) -> Vec<Record> {
+    let polls = items(&row["value"]).filter(|step| step[0] == "poll" && row["type"] == "ok");
+    let partitions = polls.filter_map(|step| step[1].as_object()).flatten();
+    partitions
+        .flat_map(|(key, records)| {
+            items(records).filter_map(|one| Some((key.clone(), one[1].as_i64()?)))
+        })
+        .collect()
+}
+
+impl Recording {
+    fn of(history: &str) -> Recording {
+        Recording(history.lines().map(|row| row.parse().unwrap()).collect())
+    }
+
+    fn named(name: &str) -> Recording {
+        let file = flate2::read::GzDecoder::new(
+            fs::File::open(format!("{RECORDINGS}/{name}.jsonl.gz")).unwrap(),
+        );
+        Recording::of(&std::io::read_to_string(file).unwrap())
+    }
+
+    /// Each completion with its invocation, by their positions. Only the invocation names a record's key.
+    fn operations(&self) -> Vec<(usize, usize)> {
+        let (mut open, mut all) = (std::collections::BTreeMap::new(), Vec::new());
+        for (at, row) in self.0.iter().enumerate().filter(|(_, row)| row["process"].is_u64()) {
+            if row["type"] == "invoke" {
+                open.insert(row["process"].as_u64(), at);
+            } else {
+                all.extend(open.remove(&row["process"].as_u64()).map(|invoked| (invoked, at)));
+            }
+        }
+        all
+    }
+
+    /// The position of the row with which the final read begins.
+    fn final_read(&self) -> usize {
+        self.0
+            .iter()
+            .rposition(|row| row["f"] == "final-reads" && row["value"]["phase"] == "begin")
+            .unwrap()
+    }
+
+    /// What the final read returned, in its order.
+    fn at_the_end(&self) -> Vec<Record> {
+        self.0[self.final_read()..].iter().flat_map(polled).collect()
+    }
+
+    /// The exit code and the output of a command, in which the history is `h.jsonl` and this list is `known`.
+    fn command(&self, line: &str, known: &str) -> (i32, String) {
+        let home = tempfile::tempdir().unwrap();
+        fs::write(
+            home.path().join("h.jsonl"),
+            String::from_iter(self.0.iter().map(|row| row.to_string() + "\n")),
+        )
+        .unwrap();
+        fs::write(home.path().join("known"), known).unwrap();
+        let output = ended(binary().current_dir(&home).args(line.split(' ')));
+        assert!(matches!(output.status.code(), Some(0..=2)), "{}", stderr(&output));
+        (output.status.code().unwrap(), stdout(&output))
+    }
+
+    fn report(&self) -> Value {
+        self.command("check h.jsonl -o json", "").1.parse().unwrap()
+    }
+}
+
+/// The signatures of the findings that break a promise.
+fn signatures(report: &Value) -> Vec<&str> {
+    let broken = items(&report["findings"]).filter(|one| one["judgement"] == "violation");
+    broken.map(|one| one["signature"].as_str().unwrap()).collect()
+}
+
+fn harm_of<'r>(report: &'r Value, signature: &str) -> &'r Value {
+    let finding = items(&report["findings"]).find(|one| one["signature"] == signature).unwrap();
+    let mut examples =
+        items(&report["anomalies"][finding["anomaly"].as_str().unwrap()]["examples"]);
+    &examples.find(|one| one.get("finding").is_none_or(|own| own == signature)).unwrap()["harm"]
+}
+
+#[test]
+fn the_symptom_of_a_published_bug_is_new_in_a_fixed_release_and_in_another_product() {
+    let late = ["late-end-of-transaction", "late-offset-commit"];
+    let published = |driver: &str, version: &str, client: Option<&str>| {
+        let mut run = Recording::named("k36-txn");
+        run.0[0]["cluster"] = serde_json::json!({"driver": driver, "version": version});
+        run.0[0]["versions"].as_object_mut().unwrap().remove("kafka");
+        run.0[0]["plan"]["client_library"] = client.into();
+        let report = run.report();
+        let is_published = late.map(|name| harm_of(&report, name)["published"] == true);
+        assert_eq!(
+            report["answer"]["remedy"].as_str().unwrap().contains("counts as new"),
+            !is_published[0]
+        );
+        is_published
+    };
+    assert_eq!(published("kafka", "3.6.0", Some("kafka-clients 4.0.0")), [true, true]);
+    assert_eq!(published("kafka", "3.10.0", None), [true, false]);
+    assert_eq!(published("kafka", "4.0.0", Some("kafka-clients 4.0.0")), [false, false]);
+    assert_eq!(published("tansu", "0.5.0", None), [false, false]);
+}
+
+#[test]
+fn the_ticket_of_a_second_finding_tells_nothing_of_the_first() {
+    for name in ["late-offset-commit", "hanging-transaction"] {
+        let line = format!(
+            "ticket h.jsonl --dry-run --tracker gitea --url http://127.0.0.1:9 --project a/b --anomaly {name}"
+        );
+        let (_, ticket) = Recording::named("k36-txn").command(&line, "");
+        for own in ["3 groups cannot resume", "KAFKA-15449", "UNSTABLE_OFFSET_COMMIT"] {
+            assert!(ticket.contains(own), "{own}: {ticket}");
+        }
+        assert!(!ticket.contains("KAFKA-17754") && !ticket.contains("lost"), "{ticket}");
+    }
+}
+
+#[test]
+fn a_known_finding_hides_nothing_on_another_partition() {
+    for (history, known, new) in [
+        (
+            include_str!("late-end-hides-an-earlier-loss.jsonl"),
+            "late-end-of-transaction",
+            "lost-write",
+        ),
+        (
+            include_str!("duplicate-stops-the-search-of-another-topic.jsonl"),
+            "duplicate",
+            "impossible-answer",
+        ),
+    ] {
+        let code =
+            |list: String| Recording::of(history).command("check h.jsonl --known known", &list).0;
+        assert_eq!([format!("- {known}"), format!("- {known}\n- {new}")].map(code), [1, 0]);
+    }
+}

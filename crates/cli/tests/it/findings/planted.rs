@@ -1,0 +1,147 @@
+//! Damage that is planted in the recording of a known bug is a new finding. `PERJURY_SEED` chooses other places, and `PERJURY_FUZZ_CASES`
+//! plants each kind that often.
+
+use super::{
+    RECORDINGS, Record, Recording, acknowledged, harm_of, items, polled, sent, signatures,
+};
+use rand::seq::IndexedRandom;
+use rand::{SeedableRng, rngs::StdRng};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug, Clone, Copy)]
+enum Damage {
+    /// Nobody receives the record.
+    Loss,
+    /// The final read does not.
+    LateLoss,
+    Duplicate,
+    AbortedRead,
+}
+
+/// The records that are safely in the log at the end, each with the position of its completion. What was written while a late EndTxn
+/// arrived, or while a replica of a compacted topic was away, is left out: damage there is what the known bug does.
+fn intact(run: &Recording) -> Vec<(usize, Record)> {
+    let mut present = BTreeSet::from_iter(run.at_the_end());
+    // Without its last record, a log looks as if a transaction were still open there.
+    for last in BTreeMap::from_iter(run.at_the_end()) {
+        present.remove(&last);
+    }
+    let is_cause = |row: &Value| {
+        row["value"]["phase"] == "inject"
+            && (row["api"] == "EndTxn"
+                || (row["f"] == "kill" && run.0[0]["workload"] == "compacted"))
+    };
+    let healed = |fault: &Value| {
+        run.0
+            .iter()
+            .rposition(|row| row["process"] == "nemesis" && row["value"]["fault"] == *fault)
+            .unwrap()
+    };
+    let faults = Vec::from_iter(
+        run.0
+            .iter()
+            .enumerate()
+            .filter(|(_, row)| is_cause(row))
+            .map(|(at, row)| at..healed(&row["value"]["fault"])),
+    );
+    // Compaction may remove all but the last value of a key, and a send without an answer may be that.
+    let (mut by_key, mut doubtful) = (BTreeMap::new(), BTreeSet::new());
+    for (invoked, at) in run.operations() {
+        let (invocation, answered) = (&run.0[invoked], acknowledged(&run.0[at]));
+        let is_quiet = faults.iter().all(|fault| at < fault.start || fault.end < invoked);
+        for record in sent(invocation) {
+            let name = (
+                record.0.clone(),
+                invocation.get("record_key").map_or(record.1.to_string(), Value::to_string),
+            );
+            doubtful.extend((!answered.contains(&record)).then(|| name.clone()));
+            by_key.insert(
+                name,
+                (is_quiet && invocation["tombstone"] != true && present.contains(&record))
+                    .then_some((at, record)),
+            );
+        }
+    }
+    by_key
+        .into_iter()
+        .filter(|(name, _)| !doubtful.contains(name))
+        .filter_map(|(_, last)| last)
+        .collect()
+}
+
+fn polls_of<'r>(row: &'r mut Value, key: &'r str) -> impl Iterator<Item = &'r mut Vec<Value>> {
+    let steps = row.get_mut("value").and_then(Value::as_array_mut).into_iter().flatten();
+    steps
+        .filter(|step| step[0] == "poll")
+        .filter_map(move |step| step.get_mut(1)?.get_mut(key)?.as_array_mut())
+}
+
+fn plant(run: &mut Recording, damage: Damage, (at, (key, value)): &(usize, Record)) {
+    match damage {
+        Damage::Loss | Damage::LateLoss => {
+            let from = if matches!(damage, Damage::Loss) { 0 } else { run.final_read() };
+            run.0[from..]
+                .iter_mut()
+                .flat_map(|row| polls_of(row, key))
+                .for_each(|records| records.retain(|one| one[1] != *value));
+        }
+        Damage::Duplicate => {
+            let last =
+                run.0.iter_mut().rfind(|row| polled(row).iter().any(|one| one.0 == *key)).unwrap();
+            let records = polls_of(last, key).last().unwrap();
+            records.push(json!([records.last().unwrap()[0].as_i64().unwrap() + 1, value]));
+        }
+        Damage::AbortedRead => {
+            let row = &mut run.0[*at];
+            row["error"] =
+                json!({"code": if row["f"] == "txn" { "aborted" } else { "MESSAGE_TOO_LARGE" }});
+            row["type"] = json!("fail");
+        }
+    }
+}
+
+#[test]
+fn unrelated_damage_in_the_recording_of_a_known_bug_is_a_new_finding() {
+    let seed = std::env::var("PERJURY_SEED").map_or(1, |n| n.parse().unwrap());
+    let (mut rng, mut hidden, mut planted) = (StdRng::seed_from_u64(seed), Vec::new(), 0);
+    let times = std::env::var("PERJURY_FUZZ_CASES").map_or(1, |n| n.parse().unwrap());
+    let files = BTreeSet::from_iter(
+        std::fs::read_dir(RECORDINGS).unwrap().map(|file| file.unwrap().file_name()),
+    );
+    for name in files.iter().filter_map(|file| file.to_str()?.strip_suffix(".jsonl.gz")) {
+        let run = Recording::named(name);
+        let (report, header) = (run.report(), &run.0[0]);
+        let own = signatures(&report);
+        let unexplained = items(&report["findings"])
+            .filter(|one| one["judgement"] == "violation" && one["cause"].is_null());
+        assert_eq!(Vec::from_iter(unexplained.map(|one| &one["signature"])), [""; 0], "{name}");
+        let known =
+            String::from_iter(own.iter().map(|one| {
+                [header["cluster"]["driver"].as_str().unwrap(), " ", one, "\n"].concat()
+            }));
+        let check = |run: &Recording| run.command("check h.jsonl -o json --known known", &known);
+        assert_ne!(check(&run).0, 1, "{name}");
+
+        let mut kinds = vec![Damage::Loss, Damage::LateLoss];
+        kinds.extend((header["config"]["idempotence"] == true).then_some(Damage::Duplicate));
+        kinds.extend((!own.contains(&"aborted-records-served")).then_some(Damage::AbortedRead));
+        let intact = intact(&run);
+        for damage in kinds.repeat(times) {
+            let (mut damaged, record) = (run.clone(), intact.choose(&mut rng).expect(name));
+            plant(&mut damaged, damage, record);
+            let (code, text) = check(&damaged);
+            let report: Value = text.parse().unwrap();
+            let is_new =
+                |one: &&str| !own.contains(one) && harm_of(&report, one)["published"] == false;
+            if code != 1 || !signatures(&report).iter().any(is_new) {
+                hidden.push(format!(
+                    "{name}: {damage:?} of {record:?} gives {:?}",
+                    signatures(&report)
+                ));
+            }
+            planted += 1;
+        }
+    }
+    assert!(hidden.is_empty() && planted > 80, "seed {seed}, of {planted}:\n{}", hidden.join("\n"));
+}

@@ -1,0 +1,59 @@
+//! Failures of the brokers themselves.
+#![expect(missing_docs, reason = "an entry is its own description")]
+
+use super::clause::Clause;
+use super::{Entry, Origin};
+
+pub const BROKER_CRASH: Entry = Entry {
+    name: "broker-crash",
+    counted: ("broker crash", "broker crashes"),
+    title: "a broker's process ended without a fault",
+    origin: Origin::Perjury,
+    clause: Clause::BrokerRuns,
+    meaning: "The process of a broker ended although no fault had stopped it, or ended again when it was restarted.",
+    impact: "The cluster has one replica fewer, and whatever ended this broker may end the others.",
+    how: "Perjury waits for every process that it starts, and compares each end with the faults at that time.",
+    causes: &[
+        "a fatal error in the broker",
+        "the kernel's out-of-memory killer",
+        "a signal from another program",
+    ],
+    advice: "Read the end of that broker's log. After signal 9, read the kernel's log too.",
+    legal_if: "",
+    source: "Perjury's own definition.",
+};
+
+pub const STUCK_BROKER: Entry = Entry {
+    name: "stuck-broker",
+    counted: ("broker did not come back", "brokers did not come back"),
+    title: "a broker did not come back after a fault",
+    origin: Origin::Perjury,
+    clause: Clause::BrokerRuns,
+    meaning: "A broker was started again after a fault. Its process ran, but never answered.",
+    impact: "The cluster has one replica fewer until an operator steps in.",
+    how: "Perjury probes each broker until the run ends. Silence is a violation after the budget for recovery, or after 60 seconds if \
+         there is none.",
+    causes: &[
+        "a recovery of logs that does not end",
+        "a registration that the controller refuses",
+        "an overloaded machine",
+    ],
+    advice: "Read that broker's log from its last start on.",
+    legal_if: "a larger declared budget",
+    source: "Perjury's own definition.",
+};
+
+pub const BROKER_EXCEPTION: Entry = Entry {
+    name: "broker-exception",
+    counted: ("internal error in a broker's log", "internal errors in brokers' logs"),
+    title: "a broker logged an internal error",
+    origin: Origin::Perjury,
+    clause: Clause::BrokerAssertions,
+    meaning: "A broker logged a panic, or an exception of the language itself, such as IllegalStateException.",
+    impact: "The broker was in a state that its authors did not expect. Clients may not have noticed.",
+    how: "Perjury reads the stack traces in the logs of the brokers. Kafka's own exceptions, timeouts and errors of I/O do not count.",
+    causes: &["a race in the broker", "a response that the broker does not handle"],
+    advice: "Search the broker's issues for the class and the method. With --fail-on exceptions it fails a command.",
+    legal_if: "",
+    source: "Perjury's own definition.",
+};
