@@ -39,11 +39,16 @@ pub(super) fn missed_marker(ctx: &Context<'_>, example: &Example) -> Option<Proo
         ctx.promises.config.compacted == Some(true) && ctx.promises.is_compacted(key)
     })?;
     let table = ctx.index.key(ctx.key_named(&key)?);
-    let written = table.writer(table.slot_at_offset(example.offset?)?)?;
+    let slot = table.slot_at_offset(example.offset?)?;
+    let written = table.writer(slot)?;
     let record_key = ctx.history.record_key(written)?;
     let has_key =
         |row: &usize| *row >= written && ctx.history.record_key(*row).as_ref() == Some(&record_key);
     let aborted = ctx.index.data_completions().filter(has_key).find(|row| is_aborted(ctx, *row))?;
+    // An aborted record that was served before its marker could be gone has another cause.
+    if aborted == written {
+        absence(ctx, example, aborted..table.first_read(slot)?)?;
+    }
     let (away, chain) =
         rows(example).into_iter().find_map(|read| absence(ctx, example, aborted..read))?;
     let why = format!(
