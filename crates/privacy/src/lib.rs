@@ -158,8 +158,9 @@ impl Filter {
 
     /// A driver of the user's may give any text as the code of an error.
     fn code<'a>(&self, code: &'a str) -> Cow<'a, str> {
-        let is_name = code.chars().all(|c| c.is_ascii_alphanumeric() || "_-.$*".contains(c));
-        if is_name || !self.0.as_ref().is_some_and(|run| run.has_users_driver) {
+        if perjury_secrets::is_error_name(code)
+            || !self.0.as_ref().is_some_and(|run| run.has_users_driver)
+        {
             self.text(code)
         } else {
             LEFT_OUT.into()

@@ -1,4 +1,4 @@
-//! The properties of clients, brokers and topics that anyone may see. Every other one is private.
+//! The properties of clients, brokers and topics, and the codes of errors, that anyone may see. Every other one is private.
 
 use crate::{REMOVED, canonical, is_reference, is_secret_name};
 
@@ -38,4 +38,9 @@ pub fn is_harmless(name: &str, value: &str) -> bool {
         && (NAMES.contains(&name)
             || (is_number && is_quantity())
             || value.split(',').map(str::trim).all(is_choice))
+}
+
+/// Whether the code that a driver gave an error is a name, such as that of a constant or a class, and no free text.
+pub fn is_error_name(code: &str) -> bool {
+    code.chars().all(|c| c.is_ascii_alphanumeric() || "_-.$*".contains(c))
 }

@@ -18,7 +18,7 @@ mod harmless;
 mod private;
 
 pub use environment::{Environment, unmask};
-pub use harmless::is_harmless;
+pub use harmless::{is_error_name, is_harmless};
 pub use private::{LEFT_OUT, MARKS, Private};
 
 use base64::Engine as _;

@@ -81,13 +81,10 @@ pub(super) const EVIDENCE: Question<Vec<Sought>, Vec<(String, Evidence)>> =
     });
 
 /// The evidence of all shards, by signature.
-pub(super) fn evidence(
-    ctx: &Context<'_>,
-    shards: &[u32],
-    sought: &[Sought],
-) -> BTreeMap<String, Evidence> {
+pub(super) fn evidence(ctx: &Context<'_>, sought: &[Sought]) -> BTreeMap<String, Evidence> {
     let mut all = BTreeMap::<String, Evidence>::new();
-    for (signature, one) in ctx.ask(shards.iter().copied(), &EVIDENCE, sought.to_vec()).flatten() {
+    for (signature, one) in ctx.ask(ctx.history.every_shard(), &EVIDENCE, sought.to_vec()).flatten()
+    {
         let merged = all.entry(signature).or_default();
         merged.reaches.extend(one.reaches);
         merged.witnessed_by(one.witness);

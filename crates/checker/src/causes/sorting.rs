@@ -124,11 +124,9 @@ fn hidden(ctx: &Context<'_>) -> BTreeSet<i64> {
 
 /// The findings of these anomalies; none while answers of shards are missing.
 pub(super) fn groups(ctx: &Context<'_>, report: &Report, sought: &[Sought]) -> Option<Vec<Group>> {
-    let shards = Vec::from_iter(ctx.history.every_shard());
-    let (mut groups, reached): (Vec<_>, Vec<_>) =
-        candidates(ctx, &shards, sought)?.into_iter().unzip();
+    let (mut groups, reached): (Vec<_>, Vec<_>) = candidates(ctx, sought)?.into_iter().unzip();
     let reaches = Reaches::new(&reached);
-    let answers = ctx.ask(shards, &SORTED, (sought.to_vec(), reached));
+    let answers = ctx.ask(ctx.history.every_shard(), &SORTED, (sought.to_vec(), reached));
     if ctx.is_waiting() {
         return None;
     }
@@ -169,12 +167,8 @@ pub(super) fn groups(ctx: &Context<'_>, report: &Report, sought: &[Sought]) -> O
 }
 
 /// The findings of a [`Request`], as yet without cases.
-fn candidates(
-    ctx: &Context<'_>,
-    shards: &[u32],
-    sought: &[Sought],
-) -> Option<Vec<(Group, Reached)>> {
-    let mut evidence = search::evidence(ctx, shards, sought);
+fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Option<Vec<(Group, Reached)>> {
+    let mut evidence = search::evidence(ctx, sought);
     let of_fetches =
         evidence.contains_key(cause::FETCH_BEGINS_TOO_LATE).then(|| reads::prove(ctx)).flatten();
     let mut take = |signature: &str, cause: Option<Cause>| {

@@ -54,8 +54,11 @@ impl Masking {
     }
 
     fn failure(&self, Failure { code, message, .. }: &mut Failure) {
-        let is_name = code.chars().all(|c| c.is_ascii_alphanumeric() || "_-.$*".contains(c));
-        *code = if is_name { self.name(code) } else { self.text(code, MESSAGE_CHARS_MAX).quoted() };
+        *code = if perjury_secrets::is_error_name(code) {
+            self.name(code)
+        } else {
+            self.text(code, MESSAGE_CHARS_MAX).quoted()
+        };
         *message = match self.is_users && !message.is_empty() {
             true => self.text(message, MESSAGE_CHARS_MAX).quoted(),
             false => beginning(&self.secrets.expose().text(message), MESSAGE_CHARS_MAX),
