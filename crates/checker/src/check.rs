@@ -326,8 +326,9 @@ impl Draft {
         let Some(cycles) = cycles.map(|cycles| coverage.noted("cycles", cycles)) else { return };
         let are_cycles_legal = Entries { ctx, report, coverage }.of_cycles(cycles);
         // A shrunk history is never valid.
-        if are_cycles_legal && (coverage.reasons.is_empty() || ctx.history.is_shrunk()) {
-            Entries { ctx, report, coverage }.of_specification(shards, are_rules_kept);
+        if coverage.reasons.is_empty() || (are_cycles_legal && ctx.history.is_shrunk()) {
+            Entries { ctx, report, coverage }
+                .of_specification(shards, are_rules_kept && are_cycles_legal);
         }
     }
 

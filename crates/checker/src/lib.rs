@@ -105,6 +105,7 @@ pub use perjury_linear::{Budget, Exhausted, Limits};
 pub use perjury_report::{FormerGlossaryFields, finding, ledger, report};
 pub use perjury_spec::Decision;
 pub use report::{Calibrated, Judgement, ReasonDetail, Report, Verdict};
+pub use rules::promises;
 pub use shrink::{Progress, ShrinkError, Shrunk, shrink};
 pub use specified::decisions;
 pub use stream::{Live, LiveOptions, LiveViolation, Status, Stream};

@@ -1,11 +1,13 @@
 //! `--fail-on`: damage that fails a command even where the configuration allows it.
 
+use crate::known::Known;
 use crate::style::counted;
 use crate::{exit, output};
 use perjury_checker::ledger::Fates;
 use perjury_checker::{Report, Verdict};
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_run::CHECKS;
+use perjury_store::Subject;
 use std::process::ExitCode;
 
 /// What is not tolerated.
@@ -27,9 +29,22 @@ enum Damage {
 }
 
 impl FailOn {
+    /// The exit code for a report about this subject. Known findings do not count.
+    pub(crate) fn code(&self, report: &Report, known: &Known, subject: &Subject) -> ExitCode {
+        self.code_with(known.of_report(report, subject), report, |signature| {
+            !known.has(subject, signature)
+        })
+    }
+
     /// The exit code for a report that would otherwise end with this verdict.
-    pub(crate) fn code(&self, verdict: Verdict, report: &Report) -> ExitCode {
-        let exceptions = report.anomalies.get(BROKER_EXCEPTION.name).map_or(0, |all| all.count);
+    pub(crate) fn code_with(
+        &self,
+        verdict: Verdict,
+        report: &Report,
+        is_new: impl Fn(&str) -> bool,
+    ) -> ExitCode {
+        let logged = report.findings.iter().filter(|one| one.anomaly == BROKER_EXCEPTION.name);
+        let exceptions = logged.filter(|one| is_new(&one.signature)).map(|one| one.count).sum();
         self.code_of(verdict, report.ledger.as_ref().map(|ledger| ledger.fates), exceptions)
     }
 

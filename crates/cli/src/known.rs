@@ -115,13 +115,8 @@ impl Known {
         Some(self.judged(verdict, &run.subject(), &signatures, &run.reasons))
     }
 
-    fn judged(
-        &self,
-        verdict: Verdict,
-        subject: &Subject,
-        broken: &[&str],
-        reasons: &[String],
-    ) -> Verdict {
+    /// Whether the list has this finding.
+    pub(crate) fn has(&self, subject: &Subject, signature: &str) -> bool {
         let names = [&subject.name, &subject.former_name(), &subject.driver]
             .map(|name| cluster_word(name).to_lowercase());
         // Files that are checked without a name may be any of those in the list.
@@ -129,14 +124,21 @@ impl Known {
             names.contains(listed)
                 || (subject.name.is_empty() && listed.starts_with(Subject::FILES))
         };
-        let is_known = |signature: &&str| {
-            let wanted = word(signature).to_lowercase();
-            self.0.iter().any(|(listed, known)| *known == wanted && is_meant(listed))
-        };
+        let wanted = word(signature).to_lowercase();
+        self.0.iter().any(|(listed, known)| *known == wanted && is_meant(listed))
+    }
+
+    fn judged(
+        &self,
+        verdict: Verdict,
+        subject: &Subject,
+        broken: &[&str],
+        reasons: &[String],
+    ) -> Verdict {
         if self.0.is_empty() || verdict != Verdict::Invalid {
             return verdict;
         }
-        let new: Vec<&str> = broken.iter().copied().filter(|s| !is_known(s)).collect();
+        let new: Vec<&str> = broken.iter().copied().filter(|one| !self.has(subject, one)).collect();
         if broken.is_empty() || !new.is_empty() {
             crate::output::to_stderr(&format!("new     {}", new.join(", ")));
             return verdict;

@@ -10,6 +10,7 @@ pub mod finding;
 pub mod harm;
 pub mod ledger;
 pub mod phrases;
+pub mod promise;
 pub mod report;
 pub mod watched;
 pub mod words;

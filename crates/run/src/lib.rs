@@ -32,7 +32,7 @@ mod permissions;
 mod phases;
 mod plan;
 mod preflight;
-mod promises;
+pub mod promises;
 mod resolve;
 mod salvage;
 mod scenarios;

@@ -149,6 +149,17 @@ impl RunFinding {
     pub fn is_violation(&self) -> bool {
         self.judgement == "violation"
     }
+
+    /// Whether it is an exception in a broker's log. That breaks no promise, but is a defect all the same.
+    #[must_use]
+    pub fn is_exception(&self) -> bool {
+        self.anomaly == "broker-exception"
+    }
+
+    /// Whether it is followed across runs.
+    pub(crate) fn is_tracked(&self) -> bool {
+        self.is_violation() || self.is_exception()
+    }
 }
 
 /// One line of the list of runs.

@@ -25,6 +25,10 @@ pub(crate) trait Pair: Send + Sync {
     fn send(&self, batch: Batch<'_>) -> BoxStream<'static, Answer>;
     /// Makes one attempt, which should be over within `wait`.
     async fn transact(&self, call: TxnCall<'_>, wait: Duration) -> Result<(), TxnError>;
+    /// Whether an EndTxn request has gone unanswered since this was last asked, as far as the library tells.
+    fn take_unanswered_end(&self) -> bool {
+        false
+    }
     /// Whether the producer refuses everything from now on.
     fn is_fatal(&self) -> bool;
     /// Frees what an unused producer holds.

@@ -192,6 +192,9 @@ impl Session {
         if let Some(at) = answers.commit_at {
             done = done.with("commit_at", at);
         }
+        if self.client.pair.take_unanswered_end() {
+            done = done.with("unanswered_end", true);
+        }
         done.error = error;
         self.shared.recorder.record(done)?;
         Ok(())

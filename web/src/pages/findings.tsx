@@ -1,4 +1,4 @@
-// The violations of all runs: one row for each cause and cluster.
+// The violations and logged exceptions of all runs: one row for each cause and cluster.
 
 import { useEffect, useState } from "preact/hooks";
 import { runPath, service } from "../api/client";
@@ -26,7 +26,8 @@ export function FindingsPage() {
       <div class="list-page">
         <h1 class="page-title">Findings</h1>
         <p class="page-lead">
-          Each broken promise is listed once per cluster and cause, with all runs that show it.{" "}
+          Each broken promise and each exception of a broker is listed once per cluster and cause, with all runs that
+          show it.{" "}
           <code>perjury findings</code> prints this list as a file for <code>--known</code>, so that runs and campaigns
           fail only for new findings.
         </p>
@@ -82,6 +83,7 @@ function Table({ findings, reload }: { findings: KnownFinding[]; reload: () => v
                   {known.signature}
                 </Link>
                 {known.anomaly !== known.signature && <span class="tag">{known.anomaly}</span>}
+                {known.judgement !== "violation" && <span class="tag">warning</span>}
                 <span class="run-line">{known.why}</span>
               </th>
               <td>

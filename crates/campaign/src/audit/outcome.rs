@@ -9,7 +9,7 @@ use perjury_history::Maintenance;
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::catalogue::published::{Published, party};
 use perjury_report::harm::{self, Harm};
-use perjury_run::Promise;
+use perjury_run::promises::{Promise, broken_by, tries};
 use perjury_store::RunDir;
 use perjury_worker::plan::Workload;
 use serde::{Deserialize, Serialize};
@@ -105,7 +105,7 @@ impl Outcome {
                 .rules
                 .iter()
                 .find(|rule| rule.anomaly == promise.deciding_anomaly())?;
-            (promise.is_tried_by(round.workload) && rule.judgement != Judgement::Violation)
+            (tries(round.workload, promise) && rule.judgement != Judgement::Violation)
                 .then(|| (promise, rule.rule.clone()))
         };
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
@@ -188,23 +188,22 @@ pub(super) fn breaches(
 fn promises(report: &Report, finding: &Finding, workload: Workload) -> Vec<Promise> {
     let harm = Harm::of(report, finding).unwrap_or_default();
     let own = if harm.groups_stuck > 0 {
-        Promise::CommittedOffsets
+        Some(Promise::CommittedOffsets)
     } else {
-        Promise::broken_by(&finding.anomaly, workload)
+        broken_by(&finding.anomaly, workload)
     };
     let violations =
         report.violations().filter(|(name, _)| finding.explains.iter().any(|own| own == name));
-    let consequences =
-        violations.map(|(name, _)| Promise::broken_by(name, workload)).filter(|promise| {
-            match promise {
-                Promise::Order | Promise::Offsets => false,
-                Promise::Durability => harm.records_lost > 0,
-                Promise::NoDuplicates => harm.records_duplicated > 0,
-                _ => true,
-            }
-        });
+    let consequences = violations.filter_map(|(name, _)| broken_by(name, workload)).filter(
+        |promise| match promise {
+            Promise::Order | Promise::Offsets => false,
+            Promise::Durability => harm.records_lost > 0,
+            Promise::NoDuplicates => harm.records_duplicated > 0,
+            _ => true,
+        },
+    );
     consequences
-        .chain([own])
+        .chain(own)
         .chain((harm.partial_transactions > 0).then_some(Promise::AtomicTransactions))
         .collect()
 }
@@ -212,6 +211,7 @@ fn promises(report: &Report, finding: &Finding, workload: Workload) -> Vec<Promi
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::audit::tests::{breaches_in, recording};
     use Promise::{
         AtomicTransactions, CommittedOffsets, Compaction, Durability, ExactlyOnce, Isolation,
     };
@@ -234,15 +234,7 @@ mod tests {
             ),
             ("aborted-tombstone-committed", Workload::Compacted, &[Compaction]),
         ] {
-            let path =
-                format!("{}/../cli/tests/recordings/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
-            let rows = std::io::read_to_string(flate2::read::GzDecoder::new(
-                std::fs::File::open(path).unwrap(),
-            ))
-            .unwrap();
-            let history = perjury_history::formats::read_any(rows.as_bytes(), name, None).unwrap();
-            let all =
-                breaches("a/1", &perjury_run::CheckConfig::default().check(&history), workload, 0);
+            let all = breaches_in(&recording(name), workload);
             assert!(all.iter().all(|(one, _)| one.published.is_some()), "{all:?}");
             assert_eq!(
                 BTreeSet::from_iter(all.iter().flat_map(|(_, promises)| promises)),

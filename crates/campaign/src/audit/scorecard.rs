@@ -9,7 +9,7 @@ use perjury_checker::Verdict;
 use perjury_checker::ledger::Tone;
 use perjury_privacy::Filter;
 use perjury_report::words::{capital, counted, list, list_some};
-use perjury_run::Promise;
+use perjury_run::promises::{Promise, tries};
 use perjury_worker::plan::Inherited;
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
@@ -448,7 +448,7 @@ fn qualification(audit: &Audit, promise: Promise) -> Option<String> {
 
 /// The reason that the first of its workloads has, if all of them have one.
 fn excluded(promise: Promise, reasons: &BTreeMap<String, String>) -> Option<String> {
-    let workloads = Workload::ALL.into_iter().filter(|one| promise.is_tried_by(*one));
+    let workloads = Workload::ALL.into_iter().filter(|one| tries(*one, promise));
     let all: Option<Vec<_>> = workloads.map(|one| reasons.get(one.as_str())).collect();
     all?.into_iter().next().cloned()
 }
@@ -469,12 +469,8 @@ fn broken_by(audit: &Audit, promise: Promise, first: &Breach) -> String {
 }
 
 fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
-    let tried = || {
-        audit
-            .outcomes()
-            .filter(|(round, _)| promise.is_tried_by(round.workload))
-            .map(|(_, one)| one)
-    };
+    let tried =
+        || audit.outcomes().filter(|(round, _)| tries(round.workload, promise)).map(|(_, one)| one);
     let conclusive = || tried().filter(|one| one.inconclusive.is_none());
     let breach = breach(audit, promise).cloned();
     let rule = tried().find_map(|one| one.unpromised.get(&promise));
@@ -538,7 +534,7 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
 /// Why a promise was not tested.
 fn untested(audit: &Audit, promise: Promise, is_over: bool) -> Option<String> {
     let last = |all: bool| {
-        audit.outcomes().filter(|(round, _)| all || promise.is_tried_by(round.workload)).last()
+        audit.outcomes().filter(|(round, _)| all || tries(round.workload, promise)).last()
     };
     let why = match last(audit.survey.is_none()) {
         Some((_, Outcome { inconclusive: Some(why), .. })) => why,
@@ -546,7 +542,7 @@ fn untested(audit: &Audit, promise: Promise, is_over: bool) -> Option<String> {
             "No operation succeeded that could have broken it."
         }
         Some(_) => "It held, but no fault was witnessed.",
-        None if !audit.bases.iter().any(|base| promise.is_tried_by(base.worker.workload)) => {
+        None if !audit.bases.iter().any(|base| tries(base.worker.workload, promise)) => {
             "The chosen workload does not try it."
         }
         None if !is_over => return None,

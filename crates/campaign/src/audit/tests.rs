@@ -286,25 +286,54 @@ fn timers_are_shortened_unless_the_user_sets_one() {
     assert_eq!(settings("'broker.heartbeat.interval.ms' = 2000").expose().len(), 1);
 }
 
+/// The rows of a run on Apache Kafka.
+pub(super) fn recording(name: &str) -> Vec<serde_json::Value> {
+    let path = format!("{}/../cli/tests/recordings/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
+    let rows =
+        std::io::read_to_string(flate2::read::GzDecoder::new(std::fs::File::open(path).unwrap()));
+    rows.unwrap().lines().map(|row| row.parse().unwrap()).collect()
+}
+
+pub(super) fn breaches_in(
+    rows: &[serde_json::Value],
+    workload: Workload,
+) -> Vec<(Breach, Vec<Promise>)> {
+    let text = String::from_iter(rows.iter().map(|row| format!("{row}\n")));
+    let history = perjury_history::formats::read_any(text.as_bytes(), "h.jsonl", None).unwrap();
+    super::outcome::breaches(
+        "a/1",
+        &perjury_run::CheckConfig::default().check(&history),
+        workload,
+        0,
+    )
+}
+
 #[test]
 fn a_published_bug_can_be_accepted_and_hides_no_new_one() {
     use perjury_checker::Verdict::{Invalid, Valid};
-    let card = |has_new: bool| {
+    let card = |rows: &[serde_json::Value]| {
+        let all = breaches_in(rows, Workload::Txn);
         let show = |workload, outcome: &mut Outcome| {
-            let published = match workload {
-                Workload::Txn => Some("known"),
-                Workload::Fencing if has_new => None,
-                _ => return,
-            };
-            let breach = serde_json::json!({"run": "a/1", "anomaly": "G1a", "title": "", "cases": 1, "published": published});
-            outcome.broken.insert(Promise::Isolation, serde_json::from_value(breach).unwrap());
+            for (breach, promises) in all.iter().filter(|_| workload == Workload::Txn) {
+                outcome.findings.push(breach.clone());
+                outcome.broken.extend(promises.iter().map(|promise| (*promise, breach.clone())));
+            }
         };
         scorecard(played("", 1, &survey(), show).0)
     };
-    let known = card(false);
+    let mut rows = recording("k44-txn");
+    let known = card(&rows);
     assert_eq!((known.verdict, known.verdict_without_published), (Invalid, Valid));
     assert_eq!(standing(&known, Promise::ExactlyOnce), Standing::NotTested);
-    assert_eq!(card(true).verdict_without_published, Invalid);
+
+    // Nobody receives what was written before the first fault.
+    let steps = rows.iter_mut().filter_map(|row| row.get_mut("value")?.as_array_mut()).flatten();
+    for polled in steps.filter_map(|step| step.get_mut(1)?.as_object_mut()) {
+        for records in polled.values_mut().filter_map(serde_json::Value::as_array_mut) {
+            records.retain(|record| record[0].as_i64() > Some(10));
+        }
+    }
+    assert_eq!(card(&rows).verdict_without_published, Invalid);
 }
 
 #[test]
@@ -438,9 +467,10 @@ fn the_manual_says_what_each_workload_exercises() {
         let choice = |one: &variety::Choice| {
             format!("`{}`{}", one.name, if one.is_of_topic { "²" } else { "" })
         };
-        let own = Promise::ALL
-            .into_iter()
-            .filter(|one| one.is_tried_by(workload) && !one.is_tried_by(Workload::Queue));
+        let own = Promise::ALL.into_iter().filter(|one| {
+            perjury_run::promises::tries(workload, *one)
+                && !perjury_run::promises::tries(Workload::Queue, *one)
+        });
         format!(
             "| `{}` | {} | {} | {} |\n",
             workload.as_str(),

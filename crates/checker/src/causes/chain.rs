@@ -448,6 +448,13 @@ pub(super) fn fault_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> 
     ctx.around.last_during(time, time, had).map(|fault| hit(fault, node))
 }
 
+/// The same, if it can have kept the node from fetching. A fault that hits the requests of clients cannot.
+pub(super) fn outage_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> {
+    let had =
+        |fault: &Fault| fault.witnessed && fault.nodes.contains(&node) && fault.stops_replication();
+    ctx.around.last_during(time, time, had).map(|fault| hit(fault, node))
+}
+
 /// The chain with its faults described for the topic-partition that it is about.
 pub(super) fn about(ctx: &Context<'_>, key: Option<&str>, mut chain: Vec<Link>) -> Vec<Link> {
     for link in &mut chain {

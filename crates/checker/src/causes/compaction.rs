@@ -89,7 +89,7 @@ fn absence(
     let kept = kept_ms.saturating_mul(1_000_000);
     let removable = written.saturating_add(kept);
     let was_in_sync = replicas.was_in_sync(node, replicas.term_at(removable)?.node, removable)?;
-    let fault = chain::fault_of(ctx, node, written.saturating_add(MARKER_NS))
+    let fault = chain::outage_of(ctx, node, written.saturating_add(MARKER_NS))
         .filter(|_| !was_in_sync && removable < read)?;
     let mut chain = chain::of_example(ctx, example);
     chain.extend([fault, chain::elected(ctx, term, "")]);

@@ -136,7 +136,10 @@ pub(super) fn skipped(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
 
 /// Proves why the coordinator returned an offset that nobody had committed.
 pub(super) fn answered(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
-    let asked = usize::try_from(*example.ops.last()?).ok()?;
+    // An offset that an aborted transaction asked for is not the coordinator's invention.
+    let asked = usize::try_from(*example.ops.last()?)
+        .ok()
+        .filter(|_| super::transactions::aborted_commit(ctx, example).is_none())?;
     let answers = &ctx.observed().committed;
     let answer =
         answers.iter().find(|a| a.row == asked && Some(&a.at.1) == example.key.as_ref())?;

@@ -7,7 +7,9 @@
 
 use super::chain::{self, did};
 use super::provers::Fit;
-use super::transactions::{LATE_END, delivery, inits, late_end_of, of_producer};
+use super::transactions::{
+    LATE_END, delivery, follows_unanswered_end, inits, late_end_of, of_producer,
+};
 use super::{Proof, record_of};
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -75,13 +77,12 @@ impl Transaction {
 
     /// Whether nobody received any of its records here, although no leader lacked them.
     fn is_hidden(&self, ctx: &Context<'_>) -> Option<bool> {
-        let (replicas, offset) = (
-            ctx.around.nodes.of(&ctx.key(self.key))?,
-            written(ctx, self.key, self.row).first()?.1?,
-        );
+        let (slot, offset) = *written(ctx, self.key, self.row).first()?;
+        let (replicas, offset) = (ctx.around.nodes.of(&ctx.key(self.key))?, offset?);
         let began = ctx.history.time(ctx.invoked(self.row)?)?;
         Some(
-            replicas.term_of(offset, began) == replicas.term_of(offset, i64::MAX)
+            (replicas.term_of(offset, began) == replicas.term_of(offset, i64::MAX)
+                || ctx.is_stored(self.key, slot))
                 && !self.received(ctx).contains(&true),
         )
     }
@@ -100,17 +101,23 @@ impl Transaction {
         }
     }
 
+    /// Whether one marker in its midst explains what was received. A marker decides all that was written before it, so the records that
+    /// it decided wrongly come first.
+    fn is_split(&self, ctx: &Context<'_>) -> bool {
+        let (mut received, is_commit) = (self.received(ctx), self.damage == Damage::Exposed);
+        received.dedup();
+        ctx.is_removing
+            || !((received.len() > 2 && !is_commit) || received.first() == Some(&!is_commit))
+    }
+
+    /// Whether its producer's own unanswered EndTxn may have ended it.
+    fn may_be_ended_late(&self, ctx: &Context<'_>) -> bool {
+        follows_unanswered_end(ctx, self.row, self.damage == Damage::Exposed) && self.is_split(ctx)
+    }
+
     /// The event which shows that a late EndTxn ended it: the delivery of one, or the coordinator's word that it had ended.
     fn late_end(&self, ctx: &Context<'_>) -> Option<Link> {
-        // A marker decides all that was written before it, so the records that it decided wrongly come first.
-        let mut received = self.received(ctx);
-        let is_commit = self.damage == Damage::Exposed;
-        received.dedup();
-        if !ctx.is_removing
-            && ((received.len() > 2 && !is_commit) || received.first() == Some(&!is_commit))
-        {
-            return None;
-        }
+        let is_commit = self.is_split(ctx).then_some(self.damage == Damage::Exposed)?;
         if let Some(fault) = late_end_of(ctx, self.row, is_commit) {
             return delivery(ctx, fault, "EndTxn");
         }
@@ -166,7 +173,11 @@ pub(super) fn prove(ctx: &Context<'_>, rule: &Rule, example: &Example) -> Option
             "{leader} gave read_committed consumers records of {key} while their transactions were open."
         );
         (cause::OPEN_TRANSACTION_SERVED, why, own.reach_while_open(ctx))
-    } else if name == names::TORN_TRANSACTION && own.is_hidden(ctx)? && own.has_own_marker(ctx) {
+    } else if name == names::TORN_TRANSACTION
+        && own.is_hidden(ctx)?
+        && own.has_own_marker(ctx)
+        && !own.may_be_ended_late(ctx)
+    {
         let why = format!(
             "A transaction was committed on some partitions but aborted on {key}: consumers received only a part of it."
         );
@@ -199,7 +210,10 @@ pub(super) fn fits(ctx: &Context<'_>, rule: &Rule, example: &Example) -> Option<
         && inits(ctx, own.row).iter().any(|init| init.invoked > own.row);
     let marks = [
         // Where Perjury delayed nothing, a late commit that nobody refused shows only as such records that stay.
-        (cause::LATE_END_OF_TRANSACTION, (is_early || is_abandoned) && stayed && !has_delays),
+        (
+            cause::LATE_END_OF_TRANSACTION,
+            ((is_early || is_abandoned) && stayed && !has_delays) || own.may_be_ended_late(ctx),
+        ),
         (cause::ABORTED_RECORDS_SERVED, is_aborted && stayed),
         (cause::OLD_PRODUCER_ACCEPTED, is_abandoned || shares_id(ctx, own.row)),
         (cause::MARKERS_DIFFER, is_hidden),

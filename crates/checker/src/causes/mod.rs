@@ -11,12 +11,12 @@ mod chain;
 mod clients;
 mod compaction;
 mod copies;
+mod descriptor;
 mod diagram;
 mod exceptions;
 mod faults;
 mod groups;
 mod leaders;
-mod leading;
 mod loss;
 mod markers;
 mod provers;
@@ -96,10 +96,9 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Causes {
     else {
         return Causes::default();
     };
-    for Group { signature, cause, parts, .. } in &mut groups {
-        let broken = cause.map_or(&[][..], leading::broken_by);
+    for Group { signature, leading, parts, .. } in &mut groups {
         parts.order_by_key(|(name, cases)| {
-            let own = broken.iter().position(|one| one == name).unwrap_or(broken.len());
+            let own = leading.iter().position(|one| one == name).unwrap_or(leading.len());
             (cases.judgement, name != signature, own, catalogue::severity(name))
         });
     }

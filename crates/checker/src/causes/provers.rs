@@ -127,6 +127,7 @@ pub(super) fn prove(
 pub(super) fn fits(ctx: &Context<'_>, Charge { sought, example }: &Charge) -> Vec<Fit> {
     let fits = of(ctx, sought).filter_map(|prover| match prover {
         Prover::Markers => markers::fits(ctx, sought.rule()?, example),
+        Prover::OffsetsKept => transactions::fits_kept(ctx, example),
         Prover::Batch => writes::fits(ctx, example),
         Prover::BatchOrder => markers::fits_unfenced(ctx, example).map(|fit| vec![fit]),
         Prover::Retry => Some(

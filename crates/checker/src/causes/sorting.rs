@@ -1,9 +1,10 @@
 //! Sorts every case, and every damaged record of the ledger, into the first finding that reaches it.
 
+use super::descriptor::{CAUSES, Descriptor};
 use super::provers::Charge;
 use super::search::{self, Sought};
 use super::{Proof, reads};
-use crate::catalogue::brief::{self, Cause};
+use crate::catalogue::brief::Cause;
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::questions::Question;
@@ -21,26 +22,13 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Causes of which some cases look like those of others, but not the other way round. They have the first claim on a case.
-const FIRST: [Cause; 11] = [
-    cause::OLD_PRODUCER_ACCEPTED,
-    cause::LATE_END_OF_TRANSACTION,
-    cause::LATE_OFFSETS_OVERWROTE,
-    cause::MARKER_MISSING,
-    cause::ABORTED_RECORDS_SERVED,
-    cause::PRODUCER_EPOCH_RAISED,
-    cause::RETRY_APPENDED_AGAIN,
-    cause::DEPOSED_LEADER_ANSWERS,
-    cause::OLDER_COMMIT_ANSWERED,
-    cause::END_OF_LOG_COMMITTED,
-    cause::REBALANCE_DID_NOT_WAIT,
-];
-
 /// The cases of one finding.
 #[derive(Default)]
 pub(super) struct Group {
     pub(super) signature: String,
     pub(super) cause: Option<Cause>,
+    /// The anomalies that its cause prefers for the title.
+    pub(super) leading: &'static [&'static str],
     /// Its cases of each anomaly.
     pub(super) parts: Vec<(String, Anomaly)>,
     pub(super) harm: Harm,
@@ -171,22 +159,29 @@ fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Option<Vec<(Group, Reache
     let mut evidence = search::evidence(ctx, sought);
     let of_fetches =
         evidence.contains_key(cause::FETCH_BEGINS_TOO_LATE).then(|| reads::prove(ctx)).flatten();
-    let mut take = |signature: &str, cause: Option<Cause>| {
+    let mut take = |signature: &str, own: Option<&Descriptor>| {
+        let (cause, leading) = (own.map(|own| own.name), own.map_or(&[][..], |own| own.leading));
         let search::Evidence { reaches, witness } = evidence.remove(signature).unwrap_or_default();
         let proof = of_fetches.clone().filter(|proof| Some(proof.cause) == cause);
         (
-            Group { signature: signature.to_owned(), cause, witness, proof, ..Group::default() },
+            Group {
+                signature: signature.to_owned(),
+                cause,
+                leading,
+                witness,
+                proof,
+                ..Group::default()
+            },
             Reached { signature: signature.to_owned(), reaches },
         )
     };
-    let mut all = Vec::from_iter(brief::all().map(|(cause, _)| take(cause, Some(cause))));
+    let mut all = Vec::from_iter(CAUSES.iter().map(|one| take(one.name, Some(one))));
     all.retain(|(group, _)| group.witness.is_some() || group.proof.is_some());
     all.extend(sought.iter().filter(|one| one.is_violation).map(|one| take(&one.anomaly, None)));
     all.order_by_key(|(group, _)| {
         let is_legal = group.witness.as_ref().is_some_and(|one| !one.sought.is_violation);
-        let first = FIRST.iter().position(|cause| Some(*cause) == group.cause);
         // Only what nothing else explains can be the fetches' own fault.
-        (is_legal, group.cause.is_none(), group.proof.is_some(), first.unwrap_or(FIRST.len()))
+        (is_legal, group.cause.is_none(), group.proof.is_some())
     });
     (!ctx.is_waiting()).then_some(all)
 }

@@ -2,12 +2,15 @@
 
 use super::Proof;
 use super::chain::{self, did};
+use super::provers::Fit;
 use crate::details;
 use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
 use crate::names::cause;
-use crate::observations::{Committed, Fault, Init, Op, asked_offsets};
+use crate::observations::{
+    Committed, Fault, Field, Init, Op, asked_offsets, says_transaction_ended,
+};
 use crate::report::Example;
 use perjury_history::Kind;
 use std::ops::Range;
@@ -42,6 +45,42 @@ pub(super) fn late_end_of<'c>(
             && fault.released_in < Some(open_until(ctx, row))
             && of_producer(ctx, row, fault.row..invoked)
                 .any(|earlier| ctx.history.kind(earlier) != other_end)
+    })
+}
+
+/// Whether the producer of this transaction had left such an EndTxn unanswered just before. That fits a late end, and does not prove it.
+/// Where Perjury has delayed requests, its own record of them decides.
+pub(super) fn follows_unanswered_end(ctx: &Context<'_>, row: usize, is_commit: bool) -> bool {
+    /// Each unanswered request would otherwise account for all that its producer does later.
+    const LATE_NS: i64 = 5_000_000_000;
+    let (history, end) = (ctx.history, if is_commit { Kind::Ok } else { Kind::Fail });
+    let Some(invoked) = ctx.invoked(row).filter(|_| history.says(Field::UnansweredEnd)) else {
+        return false;
+    };
+    let since = history.time(invoked).map(|time| time.saturating_sub(LATE_NS));
+    let mut before = (0..invoked).rev().take_while(|earlier| history.time(*earlier) >= since);
+    before.any(|earlier| {
+        history.process(earlier) == history.process(row)
+            && history.kind(earlier) == end
+            && history.has_unanswered_end(earlier)
+    }) && !ctx.around.faults.iter().any(|fault| fault.delayed(history, "EndTxn"))
+}
+
+/// The example is an offset that only an aborted transaction had tried to commit.
+pub(super) fn fits_kept(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
+    let row = aborted_commit(ctx, example)?;
+    let is_late = follows_unanswered_end(ctx, row, true)
+        || ctx.history.error(row).is_some_and(says_transaction_ended);
+    is_late.then(|| vec![Fit::alone(cause::LATE_END_OF_TRANSACTION)])
+}
+
+/// The failed operation among those of the example that asked to commit its offset.
+pub(super) fn aborted_commit(ctx: &Context<'_>, example: &Example) -> Option<usize> {
+    let (key, offset) = example.key.as_ref().zip(example.offset)?;
+    let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
+    rows.find(|row| {
+        ctx.history.kind(*row) == Kind::Fail
+            && asked_offsets(ctx.history, *row).and_then(|asked| asked.of(key)) == Some(offset)
     })
 }
 

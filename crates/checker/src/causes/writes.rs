@@ -93,9 +93,12 @@ pub(super) fn fits(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
         return Some(vec![Fit::alone(cause::MISSING_BATCH_ACCEPTED)]);
     };
     let table = ctx.index.key(key);
-    let before = table.slot_at_offset(offset.checked_sub(1)?)?;
+    // A record that a failover lost may have had that offset too.
+    let before = slots(ctx, key, offset.checked_sub(1)?, None);
     let reach = Vec::from_iter(own_record(ctx, example, Damage::Missing));
-    (table.writer(before) == table.writer(slot) && table.was_polled(before))
+    before
+        .into_iter()
+        .any(|before| table.writer(before) == table.writer(slot) && table.was_polled(before))
         .then(|| vec![Fit { cause: cause::BATCH_WRITTEN_IN_PART, reach }])
 }
 

@@ -2,14 +2,18 @@
 
 use super::Context;
 use super::expiry::Keeping;
+use super::index::Slot;
 use super::position_commits::PositionCommits;
 use super::seeks::Seeks;
 use crate::facts::excuse::Excuse;
+use crate::observations::LAST_STABLE;
+use crate::observations::peeked;
 use crate::observations::seeks;
 use crate::observations::{Assignment, Op};
 use crate::points::{Points, by_name, figure};
 use perjury_history::Claim;
 use perjury_history::{F, KeyId, Kind, Process};
+use rustc_hash::FxHashSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::OnceLock;
@@ -25,6 +29,8 @@ pub(super) struct Lookups {
     pub(super) keeping: Keeping,
     ends: OnceLock<Vec<OnceLock<Option<i64>>>>,
     first_uses: OnceLock<Vec<OnceLock<usize>>>,
+    stable: OnceLock<BTreeSet<KeyId>>,
+    stored: OnceLock<FxHashSet<(KeyId, Slot)>>,
     seeks: OnceLock<Seeks>,
     position_commits: OnceLock<PositionCommits>,
     /// The rows in which each process seeks or assigns.
@@ -52,6 +58,51 @@ impl Context<'_> {
     pub(crate) fn end_of(&self, id: KeyId) -> Option<i64> {
         let ends = self.lookups.ends.get_or_init(|| vec![OnceLock::new(); self.index.keys_len()]);
         *ends[id.index()].get_or_init(|| self.find_end(id))
+    }
+
+    /// Whether the last stable offset of a topic-partition had reached the target of the final read when it was last asked for.
+    pub(super) fn was_stable_at_the_end(&self, id: KeyId) -> bool {
+        let find = || {
+            let (mut all, read) = (BTreeSet::new(), self.around.final_read.as_ref()?);
+            for ends in self.observed().ends.iter().filter(|ends| ends.invoked > read.begin) {
+                let (Some(id), Some(stable)) =
+                    (self.key_named(&ends.key), ends.figures[LAST_STABLE])
+                else {
+                    continue;
+                };
+                if read.targets.get(&ends.key).is_some_and(|target| stable >= *target) {
+                    all.insert(id)
+                } else {
+                    all.remove(&id)
+                };
+            }
+            Some(all)
+        };
+        self.lookups.stable.get_or_init(|| find().unwrap_or_default()).contains(&id)
+    }
+
+    /// Whether a `read_uncommitted` consumer found this record in the log during the final read.
+    pub(crate) fn is_stored(&self, id: KeyId, slot: Slot) -> bool {
+        let find = || {
+            let begin = self.around.final_read.as_ref().map_or(usize::MAX, |read| read.begin);
+            let records = self
+                .observed()
+                .peeks
+                .iter()
+                .filter(|row| **row > begin)
+                .flat_map(|row| peeked(self.history, *row));
+            let slot = |(name, offset, value)| {
+                let id = self.key_named(name)?;
+                Some((
+                    id,
+                    self.index
+                        .key(id)
+                        .slot_of_record(Some(offset), self.history.value_id(&value)?)?,
+                ))
+            };
+            records.filter_map(slot).collect()
+        };
+        self.lookups.stored.get_or_init(find).contains(&(id, slot))
     }
 
     /// The row before which nothing was sent to a topic-partition or read from it.

@@ -371,7 +371,10 @@ impl End<'_> {
             let is_back = || highest()[self.id.index()] >= offset;
             is_beyond && ctx.options.contract == Contract::Kafka && !is_back()
         } else if offset.is_some() {
-            is_beyond || (ctx.overall.has_reads && reaches_targets(ctx) && !self.may_be_gone(slot))
+            is_beyond
+                || (ctx.overall.has_reads
+                    && reaches_target(ctx, self.id)
+                    && !self.may_be_gone(slot))
         } else {
             *self.whole.get_or_init(|| was_read_whole(key, self.reached)) && !self.may_be_gone(slot)
         };
@@ -381,7 +384,7 @@ impl End<'_> {
         // A record that was read is on every in-sync replica.
         let loss = ctx.promises.loss(ctx.acks(writer)).filter(|_| key.first_read(slot).is_none());
         Some(loss.or_else(|| {
-            behind_a_transaction().filter(|_| !sees_all(ctx) && self.is_hidden(offset))
+            behind_a_transaction().filter(|_| !sees_all(ctx, self.id) && self.is_hidden(offset))
         }))
     }
 
@@ -439,14 +442,17 @@ fn highest_since(ctx: &Context<'_>, begin: usize) -> Vec<Option<i64>> {
 
 /// Whether the final read came as far as it says. Perjury's recorder also reports a target as reached when nothing more arrives, as behind
 /// an open transaction.
-pub(super) fn reaches_targets(ctx: &Context<'_>) -> bool {
-    sees_all(ctx) || !ctx.history.is_run()
+pub(super) fn reaches_target(ctx: &Context<'_>, id: KeyId) -> bool {
+    !ctx.history.is_run() || sees_all(ctx, id)
 }
 
-/// Whether consumers are shown every record, also those of open transactions.
-fn sees_all(ctx: &Context<'_>) -> bool {
-    let config = ctx.history.stated_config();
-    config.isolation_level == Some(IsolationLevel::ReadUncommitted)
+/// Whether no open transaction can have hidden a record from the final read.
+fn sees_all(ctx: &Context<'_>, id: KeyId) -> bool {
+    let is_plain =
+        || ctx.history.recorder == Recorder::Perjury && !ctx.hides_uncommitted(ctx.index.key(id));
+    ctx.history.stated_config().isolation_level == Some(IsolationLevel::ReadUncommitted)
+        || is_plain()
+        || ctx.was_stable_at_the_end(id)
 }
 
 /// Whether a record was read at every offset from 0 up to `end`.

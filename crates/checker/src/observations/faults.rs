@@ -5,10 +5,10 @@ use super::foreign::{Effect, ForeignFault, elects_unclean};
 use super::replicas::Nodes;
 use super::when::When;
 use super::{Op, Recording, is_client, topic_of, writes_count};
-use perjury_history::FaultType;
 use perjury_history::note::{
     FaultNote, FaultPhase, FinalReads, Observation, RunNote, RunPhase, Setting,
 };
+use perjury_history::{FaultDomain, FaultType};
 use perjury_history::{Kind, MopRef, Note, OpError, Process, Scalar};
 use perjury_report::watched::{ELECTION, OUTAGE};
 use serde_json::Value;
@@ -57,6 +57,13 @@ impl Fault {
         self.witnessed
             && matches!(self.f.parse(), Ok(FaultType::LateRequest | FaultType::HoldRequest))
             && named.is_some_and(|named| named.eq_ignore_ascii_case(api))
+    }
+
+    /// Whether its nodes may have been unable to copy records meanwhile.
+    pub(crate) fn stops_replication(&self) -> bool {
+        let domain = self.f.parse().map(FaultType::domain);
+        matches!(self.effect, Effect::TakesDown | Effect::TakesData)
+            || matches!(domain, Ok(FaultDomain::Network | FaultDomain::Disk))
     }
 
     fn beginning(note: &FaultNote, row: usize, start: Option<i64>) -> Self {

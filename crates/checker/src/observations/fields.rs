@@ -18,6 +18,8 @@ pub(crate) enum Field {
     Producer,
     /// When its transaction's commit was invoked.
     CommitAt,
+    /// That a request to end its transaction got no answer, and was sent again.
+    UnansweredEnd,
     /// The offsets that its transaction commits.
     Offsets,
     /// From which inputs its outputs were derived.
@@ -55,6 +57,7 @@ impl Field {
             Field::TransactionalId => &["transactional_id"],
             Field::Producer => &["producer"],
             Field::CommitAt => &["commit_at"],
+            Field::UnansweredEnd => &["unanswered_end"],
             Field::Offsets => &["offsets"],
             Field::Derived => &["derived"],
             Field::RecordKey => &["record_key"],
@@ -176,6 +179,11 @@ impl Recording<'_> {
     /// When the commit of the operation's transaction was invoked, in nanoseconds since the start of the run.
     pub(crate) fn commit_at(&self, row: usize) -> Option<i64> {
         Field::CommitAt.of(self, row)?.as_i64()
+    }
+
+    /// Whether a request to end the operation's transaction got no answer, and so may still be on its way.
+    pub(crate) fn has_unanswered_end(&self, row: usize) -> bool {
+        Field::UnansweredEnd.is_set(self, row)
     }
 
     /// The timestamp that the producer gave the operation's records, in milliseconds.

@@ -4,7 +4,7 @@
 //! # How it is found
 //! From the exits of the processes that Perjury started (see `observations::failures`). In a watch, restarts are the operator's own.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -13,6 +13,7 @@ use crate::words;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::BROKER_CRASH,
+    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,

@@ -4,7 +4,7 @@
 //! # How it is found
 //! From the stack traces in the history (see `observations::failures`). Each class and place is a finding of its own.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::observations::Exception;
@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 
 pub(crate) const RULE: Rule = Rule {
     entry: &brokers::BROKER_EXCEPTION,
+    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,

@@ -12,7 +12,8 @@
 //! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
+    Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -25,6 +26,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::COMMIT_REGRESSION,
+    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,

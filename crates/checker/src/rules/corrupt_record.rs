@@ -8,7 +8,8 @@
 //! same encoding.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -21,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::CORRUPT_RECORD,
+    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Values],
     clock: Clock::None,

@@ -13,7 +13,9 @@
 //!
 //! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::{self, Clause, Entry};
 use crate::facts::Context;
 use crate::facts::dependencies;
@@ -25,9 +27,14 @@ use perjury_linear::Budget;
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
 
-fn rule(entry: &'static Entry) -> Rule {
+pub(super) fn rule(entry: &'static Entry) -> Rule {
     Rule {
         entry,
+        promises: if entry.clause == Clause::RealTimeOrder {
+            &[Promise::Order]
+        } else {
+            &[Promise::Isolation]
+        },
         // The cases of all classes come from `search`, which needs a budget.
         detect: |_| Cases::default(),
         premises: match entry.clause {

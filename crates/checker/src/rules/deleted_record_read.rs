@@ -11,7 +11,9 @@
 //! A case is not sound if all replicas went down right after the deletion, if a former leader may have sent the
 //! `list-offsets` response, or if a follower that was cut off may have served the poll.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::durability;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -25,6 +27,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::DELETED_RECORD_READ,
+    promises: &[Promise::Deletion],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::Operations,

@@ -9,12 +9,15 @@ use crate::facts::terms::Since;
 use crate::observations::{Observed, Recording};
 use perjury_history::printed::{Batch, Remark};
 use perjury_history::{Claim, Configuration};
+use perjury_report::promise::Promise;
 
 /// The rule of one anomaly.
 #[derive(Clone, Copy)]
 pub(crate) struct Rule {
-    /// Its name, its promise and its texts.
+    /// Its name, its clause of the contract and its texts.
     pub(crate) entry: &'static Entry,
+    /// The promise that a violation breaks. Of several, it is the first that the workload tries, or else the last.
+    pub(crate) promises: &'static [Promise],
     pub(crate) detect: for<'c> fn(&'c Context<'c>) -> Cases<'c>,
     /// What the history has to show in full. Otherwise its cases are open.
     pub(crate) premises: &'static [Premise],

@@ -6,7 +6,9 @@
 //! that neither a lock nor a request can have timed out. A member that leaves or loses its session releases its records, so both must
 //! acknowledge within theirs.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::sharing::{self, Periods, Shared};
@@ -14,6 +16,7 @@ use perjury_report::catalogue::share;
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::DOUBLE_ACQUISITION,
+    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Polls, Premise::Logs],
     clock: Clock::None,

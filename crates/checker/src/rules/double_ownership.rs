@@ -9,7 +9,9 @@
 //! is when the group reassigns its partitions. So a second kind of case, one for each such assignment, is a poll by the former owner that
 //! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::expiry::was_removed;
@@ -18,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::DOUBLE_OWNERSHIP,
+    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::None,

@@ -10,7 +10,8 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Prover, Rule, Scope, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Promise, Prover, Rule, Scope, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -29,6 +30,7 @@ use std::cell::LazyCell;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::DUPLICATE,
+    promises: &[Promise::NoDuplicates],
     detect,
     premises: OF_COPIES,
     clock: Clock::None,

@@ -5,7 +5,9 @@
 //! Follows each producer through each dump; one case for each offset at which such a batch begins. Sequence numbers wrap after 2³¹ − 1.
 //! A broker that has forgotten a producer accepts any sequence number, and it forgets one by the timestamp of its last batch.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -17,6 +19,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::DUPLICATE_SEQUENCE,
+    promises: &[Promise::NoDuplicates],
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::None,

@@ -15,7 +15,8 @@
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -31,6 +32,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::EARLY_READ,
+    promises: &[Promise::Isolation, Promise::Durability],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::Operations,

@@ -19,8 +19,8 @@
 //! - *Committed without its outputs*: see `missing_outputs`.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
-    Unit, digest, missing_outputs,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
+    Tally, Unit, digest, missing_outputs,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -35,6 +35,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::EXACTLY_ONCE_VIOLATION,
+    promises: &[Promise::ExactlyOnce],
     detect,
     premises: &[
         Premise::Commits,

@@ -9,8 +9,8 @@
 //! is at more offsets than they can explain. A tombstone is a case only at the offset that a failed operation got for it.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since,
-    Tally, Unit, digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
+    Scope, Since, Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -25,6 +25,7 @@ use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::G1A,
+    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,

@@ -16,7 +16,8 @@
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally, Unit, digest,
+    Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally, Unit,
+    digest,
 };
 use crate::catalogue::transactions;
 use crate::cold::Order;
@@ -31,6 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::HANGING_TRANSACTION,
+    promises: &[Promise::AtomicTransactions],
     detect,
     premises: &[],
     clock: Clock::None,

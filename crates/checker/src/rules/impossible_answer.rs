@@ -5,7 +5,7 @@
 //! By a search in the specification (see `facts::executions`), one case for each topic-partition. Nearly every violation is such an
 //! answer too, so this rule is asked last, and only about topic-partitions in which the others have found nothing.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::executions::Refutations;
@@ -15,6 +15,7 @@ use perjury_spec::Refutation;
 
 pub(crate) const RULE: Rule = Rule {
     entry: &log::IMPOSSIBLE_ANSWER,
+    promises: &[Promise::Durability],
     // The judge knows which topic-partitions are left, and calls `cases`.
     detect: |_| Cases::default(),
     premises: &[],

@@ -17,7 +17,8 @@
 
 use super::observe::Observations;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -32,6 +33,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::INCONSISTENT_OFFSETS,
+    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,

@@ -5,13 +5,16 @@
 //! The walk compares neighbours of the concatenated reads of one operation. Keys in the operation's rebalance log are
 //! excused. A case is sound if the second offset is not above the first.
 
-use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Scope, Since, jumps};
+use super::{
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Scope, Since, jumps,
+};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_NONMONOTONIC_POLL,
+    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,

@@ -8,7 +8,8 @@
 //! duplicated record, the first copy counts.
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since, jumps,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope, Since,
+    jumps,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -16,6 +17,7 @@ use perjury_history::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_NONMONOTONIC_SEND,
+    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,

@@ -7,7 +7,7 @@
 //! aborted records either (see `aborted_skips`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope, Since,
     aborted_skips, jumps,
 };
 use crate::catalogue::order;
@@ -16,6 +16,7 @@ use perjury_history::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_POLL_SKIP,
+    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,

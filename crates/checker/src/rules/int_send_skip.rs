@@ -4,12 +4,13 @@
 //! # How it is found
 //! The walk compares neighbours of the sends of one operation.
 
-use super::{Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, jumps};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_SEND_SKIP,
+    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,

@@ -5,7 +5,9 @@
 //! One case for each record whose acceptance or rejection was committed with neither a confirmation nor an error, and which is then
 //! delivered again.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use crate::observations::Delivery;
@@ -13,6 +15,7 @@ use perjury_report::catalogue::share;
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::LOST_ACKNOWLEDGEMENT,
+    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Logs],
     clock: Clock::None,

@@ -6,7 +6,9 @@
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::{Damaged, Proof};
@@ -22,6 +24,7 @@ use rustc_hash::FxHashSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_HEAD,
+    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,

@@ -7,8 +7,8 @@
 //! durable.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally, Unit,
-    digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
+    Unit, digest,
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
@@ -21,6 +21,7 @@ use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_LAST_VALUE,
+    promises: &[Promise::Compaction],
     detect,
     premises: OF_LOSS,
     clock: Clock::With(|ctx, _| ctx.around.final_read.iter().map(|read| read.begin).collect()),

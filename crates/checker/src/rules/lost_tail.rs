@@ -14,7 +14,9 @@
 //!
 //! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::{Damaged, KeyFates, Proof};
@@ -25,6 +27,7 @@ use perjury_history::KeyId;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_TAIL,
+    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,

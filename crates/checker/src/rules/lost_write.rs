@@ -17,7 +17,9 @@
 //! A case is sound if the acknowledgement promised durability (the operation's own acks, if recorded), if it was given to this very
 //! operation or the operation is a transaction, and if no other operation sent the same value.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
@@ -30,6 +32,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_WRITE,
+    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,

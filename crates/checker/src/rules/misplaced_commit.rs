@@ -12,7 +12,9 @@
 //! An application may commit any offset, for example to read something again, even while its client commits automatically. So a case is
 //! sound only if such a client committed its own position, with no explicit offset.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::{Given, missing};
@@ -26,6 +28,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::MISPLACED_COMMIT,
+    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,

@@ -88,6 +88,7 @@ use crate::facts::reach::Damage;
 use crate::facts::terms::Since;
 use crate::observations::{Field, Recording};
 use perjury_history::KeyId;
+use perjury_report::promise::Promise;
 
 /// Every rule but those of cycles, which [one search](cycles::search) finds together, and [`impossible_answer`], which comes last.
 pub(crate) static RULES: &[Rule] = &[
@@ -149,6 +150,20 @@ pub(crate) static RULES: &[Rule] = &[
     stuck_broker::RULE,
     broker_exception::RULE,
 ];
+
+/// The promises that the rule of this anomaly names; none if it is not one of Kafka's. It is public for Perjury's scorecards alone, and
+/// may change.
+#[doc(hidden)]
+pub fn promises(anomaly: &str) -> &'static [Promise] {
+    let listed =
+        RULES.iter().chain([&impossible_answer::RULE]).find(|rule| rule.entry.name == anomaly);
+    let of_cycles = || {
+        crate::catalogue::entry(anomaly)
+            .filter(|entry| entry.clause.is_of_clusters())
+            .map(cycles::rule)
+    };
+    listed.copied().or_else(of_cycles).map_or(&[], |rule| rule.promises)
+}
 
 impl Rule {
     /// Whether a history of this kind can show the anomaly at all.

@@ -5,7 +5,7 @@
 //! From the sends that were invoked after the last heal. If none succeeded, there must have been ten.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -13,6 +13,7 @@ use crate::words::{self, duration};
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::NEVER_RECOVERED,
+    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,

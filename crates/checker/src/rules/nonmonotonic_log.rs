@@ -4,12 +4,15 @@
 //! # How it is found
 //! One case for each such pair of neighbours in a replica's dump. The reader has told apart the dumps that were appended to one another.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::NONMONOTONIC_LOG,
+    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,

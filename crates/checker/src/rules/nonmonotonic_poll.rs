@@ -8,7 +8,8 @@
 //! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Scope, Since, jumps, seeks,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Scope, Since, jumps,
+    seeks,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -17,6 +18,7 @@ use std::cmp::Ordering;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::NONMONOTONIC_POLL,
+    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,

@@ -12,7 +12,8 @@
 //! It is sound only with the claim `send-order`: threads that share a producer need not enqueue in the order of their invocations.
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since, jumps,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope, Since,
+    jumps,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -28,6 +29,7 @@ use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::NONMONOTONIC_SEND,
+    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,

@@ -4,13 +4,16 @@
 //! # How it is found
 //! From recorded polls, and from the logs of verifiable share consumers. One case for each step back.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 use perjury_history::printed::Remark;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::NONMONOTONIC_SHARE_POLL,
+    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,

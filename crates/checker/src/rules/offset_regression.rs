@@ -11,7 +11,8 @@
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -27,6 +28,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::OFFSET_REGRESSION,
+    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,

@@ -17,7 +17,9 @@
 
 use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, unknown_members};
@@ -29,6 +31,7 @@ use perjury_history::{Claim, F, IsolationLevel, Kind};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::PHANTOM_COMMIT,
+    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,

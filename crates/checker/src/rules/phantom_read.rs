@@ -11,8 +11,8 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
+    Scope, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Gather;
@@ -28,6 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::PHANTOM_READ,
+    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Sends, Premise::Values],
     clock: Clock::None,

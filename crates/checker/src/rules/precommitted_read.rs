@@ -7,8 +7,8 @@
 //! record with the same value, as when an application puts a record back into its topic.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Scope, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
+    Scope, Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -20,6 +20,7 @@ use perjury_history::{Claim, F, IsolationLevel, KeyId, MopRef};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::PRECOMMITTED_READ,
+    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,

@@ -11,7 +11,8 @@
 //! no offset below B is unknown.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Scope, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Scope,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -23,6 +24,7 @@ use std::cell::LazyCell;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::REALTIME_ORDER,
+    promises: &[Promise::Order],
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::Operations,

@@ -8,7 +8,8 @@
 //! `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
+    Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -17,6 +18,7 @@ use crate::observations::Start;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::REDELIVERY_OUTSIDE_WINDOW,
+    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,

@@ -18,7 +18,9 @@
 //!
 //! A case is not sound if the group may have had members who are not in the history.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::missing;
@@ -32,6 +34,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::SKIPPED_PAST_COMMIT,
+    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,

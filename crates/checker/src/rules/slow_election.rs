@@ -5,7 +5,7 @@
 //! From what the cluster reported after each fault.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::election_ms;
@@ -14,6 +14,7 @@ use crate::words::duration;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::SLOW_ELECTION,
+    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,

@@ -10,7 +10,8 @@
 
 use super::gaps;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::cold::{Gather, Order};
@@ -24,6 +25,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::STALE_READ,
+    promises: &[Promise::Compaction, Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,

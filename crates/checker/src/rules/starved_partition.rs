@@ -14,7 +14,9 @@
 //! may starve; anything sent later is past its position. A topic-partition also starves if it was revoked from a member that keeps polling
 //! without any, and is never assigned again; other recorders may have missed its new owner.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -30,6 +32,7 @@ use std::ops::RangeInclusive;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::STARVED_PARTITION,
+    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[Premise::Polls, Premise::Positions],
     clock: Clock::None,

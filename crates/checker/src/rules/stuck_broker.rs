@@ -6,7 +6,7 @@
 //! budget `recovery_ms`, or else after 60 s.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -14,6 +14,7 @@ use crate::words;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::STUCK_BROKER,
+    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,

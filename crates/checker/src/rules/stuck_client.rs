@@ -5,7 +5,7 @@
 //! From each invocation to its completion or the end of the history, without the recorder's stalls.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::observations::has_data;
@@ -14,6 +14,7 @@ use perjury_history::Kind;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::STUCK_CLIENT,
+    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,

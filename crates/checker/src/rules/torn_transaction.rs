@@ -5,7 +5,9 @@
 //! Only where the configuration says that operations are transactions. Every operation with at least one record that is a
 //! lost write, and at least one that an ok operation read. One case for each operation.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Scope, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -19,6 +21,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::TORN_TRANSACTION,
+    promises: &[Promise::AtomicTransactions],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,

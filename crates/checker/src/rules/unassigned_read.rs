@@ -9,7 +9,9 @@
 //! Nothing is known of a process after an assign without an answer or after a restart, nor of a member after a poll that is not ok, whose
 //! rebalances may be missing. A subscription says nothing by itself: it may name a pattern, and it takes effect with the next rebalance.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -21,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::UNASSIGNED_READ,
+    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions],
     clock: Clock::None,

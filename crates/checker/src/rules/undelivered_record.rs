@@ -5,7 +5,9 @@
 //! One case for each acknowledged record below a start offset of the group. Deliveries that no member saw count towards the limit: one for
 //! each member that left or stalled and for each kill, and any number under another fault.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::sharing::{self, Fate, Periods, Shared};
@@ -13,6 +15,7 @@ use perjury_report::catalogue::share;
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::UNDELIVERED_RECORD,
+    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Polls, Premise::Start, Premise::Logs],
     clock: Clock::None,

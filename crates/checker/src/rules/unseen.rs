@@ -8,7 +8,9 @@
 //! Under the Jepsen contract they count too, and one more quirk of the reference checker applies: if the last ok operation is the first to poll
 //! a key that no ok operation ever sent to, what it polled there counts as unseen.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::KeyFates;
@@ -22,6 +24,7 @@ use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::UNSEEN,
+    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,

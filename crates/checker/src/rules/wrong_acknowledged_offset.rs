@@ -6,7 +6,7 @@
 //! the record may have been at that offset and been lost, while an earlier attempt left a copy elsewhere.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Scope, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -15,6 +15,7 @@ use perjury_history::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::WRONG_ACKNOWLEDGED_OFFSET,
+    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::None,

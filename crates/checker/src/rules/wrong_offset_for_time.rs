@@ -13,7 +13,9 @@
 //!
 //! An empty response is not a sound case if a former leader may have sent it.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -28,6 +30,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::WRONG_OFFSET_FOR_TIME,
+    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,

@@ -8,7 +8,9 @@
 //! rebalance is not a case. A case is not sound if the member had given the topic-partition up in an earlier generation than
 //! that of its commit: with KIP-848 that may still be its epoch.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -18,6 +20,7 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::ZOMBIE_COMMIT,
+    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::Operations,

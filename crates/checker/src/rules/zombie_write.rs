@@ -7,7 +7,9 @@
 //! it invoked after that (`commit_at`), and that is ok or has a record that an ok operation read. It is not sound if the id had been unused
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Scope, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+};
 use crate::catalogue::transactions;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -20,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::ZOMBIE_WRITE,
+    promises: &[Promise::Fencing],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,

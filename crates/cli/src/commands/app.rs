@@ -76,5 +76,5 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         until_stdin_closes: false,
     };
     let (report, subject) = job.make(quiet)?;
-    Ok(args.fail_on.code(known.of_report(&report, &subject), &report))
+    Ok(args.fail_on.code(&report, &known, &subject))
 }

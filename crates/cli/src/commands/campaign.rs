@@ -24,7 +24,6 @@ use perjury_checker::ledger::Fates;
 use perjury_history::Header;
 use perjury_privacy::Filter;
 use perjury_render::{Export, Origin, junit_of_all};
-use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_run::{Access, Author, CheckConfig, Clusters, MachineClusters, warnings};
 use perjury_store::{Index, Run, Store};
 use serde_json::{Value, json};
@@ -535,10 +534,13 @@ fn conclude(
     for run in campaign.runs.iter().map(|run| stored(campaigns.store(), run)) {
         let verdict = run.as_ref().and_then(|run| known.verdict(&run.summary));
         worst = worst.and(verdict.unwrap_or(Verdict::Unknown));
-        exceptions += run
-            .as_ref()
-            .and_then(|run| run.summary.anomalies.get(BROKER_EXCEPTION.name))
-            .unwrap_or(&0);
+        if let Some(summary) = run.as_ref().map(|run| &run.summary) {
+            let logged = summary.findings.iter().filter(|one| one.is_exception());
+            exceptions += logged
+                .filter(|one| !known.has(&summary.subject(), &one.signature))
+                .map(|one| one.count)
+                .sum::<u64>();
+        }
         let ledger = run.and_then(|run| Some(run.report?.get_mut("ledger")?.take()));
         if let Some(of_run) = ledger.and_then(|ledger| serde_json::from_value(ledger).ok()) {
             *fates.get_or_insert_default() += of_run;

@@ -288,7 +288,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     )?;
     unkept.map_or(Ok(()), Err)?;
     let known = known.map_or_else(|| args.known.read(), Ok)?;
-    Ok(args.fail_on.code(known.of_report(&report, &subject(&header, &given)), &report))
+    Ok(args.fail_on.code(&report, &known, &subject(&header, &given)))
 }
 
 fn subject(header: &Header, path: &Path) -> Subject {

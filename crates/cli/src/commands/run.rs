@@ -15,8 +15,8 @@ use anyhow::Result;
 use perjury_campaign::calibrate::{Calibrations, power};
 use perjury_checker::Report;
 use perjury_run::{
-    Access, Author, CheckConfig, Clusters, Console, Finished, NAMED_RUNS, NamedRun, Promise,
-    RunError, RunPlan, Settings, Stop, warnings,
+    Access, Author, CheckConfig, Clusters, Console, Finished, NAMED_RUNS, NamedRun, RunError,
+    RunPlan, Settings, Stop, warnings,
 };
 use perjury_store::Subject;
 use perjury_store::{RunId, Store};
@@ -107,7 +107,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         until_stdin_closes: args.until_stdin_closes,
     };
     let (report, subject) = job.make(quiet)?;
-    Ok(args.fail_on.code(known.of_report(&report, &subject), &report))
+    Ok(args.fail_on.code(&report, &known, &subject))
 }
 
 /// Prints a resolved plan, and on stderr what it will not show. Then fails if a file that it names would stop the run.
@@ -271,7 +271,7 @@ impl Job<'_> {
         let console = Stderr { quiet };
         if !report.is_of_application() {
             let plan = stores::typed(&dir.plan_path());
-            let untested = Promise::untested_by(self.plan.worker.workload).join(", ");
+            let untested = perjury_run::promises::untested_by(self.plan.worker.workload).join(", ");
             console.print(&format!("note    not tested: {untested}. perjury audit tries them all"));
             console.print(&format!("again   perjury run --plan {plan}"));
         }

@@ -108,9 +108,11 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     }
     let failure = report.notes.first().filter(|_| has_command_failed);
     failure.inspect(|why| output::to_stderr(&format!("failed  {why}")));
-    Ok(args
-        .fail_on
-        .code(failure.map_or(report.verdict, |_| report.verdict.and(Verdict::Unknown)), &report))
+    Ok(args.fail_on.code_with(
+        failure.map_or(report.verdict, |_| report.verdict.and(Verdict::Unknown)),
+        &report,
+        |_| true,
+    ))
 }
 
 async fn serve(address: &str, metrics: Arc<Metrics>, console: &dyn Console) -> Result<()> {

@@ -5,8 +5,8 @@ use serde::de::{Deserialize, Deserializer, Error};
 /// The name of a cause.
 pub type Cause = &'static str;
 
-/// Each cause, as the end of "33 acknowledged records lost: …".
-const BRIEF: [(&str, &str); 49] = [
+/// Each cause in a cluster, as the end of "33 acknowledged records lost: …".
+pub const BRIEF: [(&str, &str); 49] = [
     ("aborted-position-kept", "offsets of aborted transactions stayed committed"),
     ("aborted-records-served", "consumers were not told of aborted transactions"),
     ("acknowledged-early", "acknowledged before replication"),

@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A violation that one or more runs show.
+/// A violation, or an exception of a broker, that one or more runs show.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct KnownFinding {
     /// What was tested: a cluster's name, address or driver, `app:NAME` or `files:NAME`.
@@ -73,7 +73,7 @@ struct Row {
 }
 
 impl Index {
-    /// Every broken promise of the runs in the index, the one that was seen last first. Does not refresh.
+    /// Every broken promise and logged exception of the runs in the index, the one that was seen last first. Does not refresh.
     ///
     /// # Errors
     /// [`IndexError::Sqlite`] or [`IndexError::Row`]; [`IndexError::Store`] when the triage decisions cannot be read.
@@ -141,7 +141,7 @@ impl Index {
                 |k: &&KnownFinding| k.cluster == tested && k.finding.signature == finding.signature;
             all.iter().find(same).cloned()
         };
-        Ok(run.findings.iter().filter(|f| f.is_violation()).filter_map(known).collect())
+        Ok(run.findings.iter().filter(|f| f.is_tracked()).filter_map(known).collect())
     }
 }
 
@@ -150,7 +150,7 @@ fn seen(row: &Row) -> SeenRun {
     SeenRun { run: row.run.clone(), started: started.map(rfc3339) }
 }
 
-/// The runs that break a promise, oldest first, a row for each finding. Of the copies of a run, the first stands for all.
+/// The runs that have findings, oldest first, a row for each finding. Of the copies of a run, the first stands for all.
 fn rows(db: &Connection) -> Result<Vec<Row>, IndexError> {
     let mut statement = db.prepare_cached(
         "SELECT signature, coalesce(cluster, ''), name, id, min(started_ms), summary ->> 'tested', summary ->> 'client'

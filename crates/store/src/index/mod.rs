@@ -281,7 +281,7 @@ fn insert(db: &Transaction<'_>, line: &Line) -> Result<(), IndexError> {
             number(*count)
         ])?;
     }
-    for finding in s.findings.iter().filter(|finding| finding.is_violation()) {
+    for finding in s.findings.iter().filter(|finding| finding.is_tracked()) {
         db.prepare_cached("INSERT OR IGNORE INTO findings VALUES (?1, ?2)")?
             .execute(params![s.id, finding.signature])?;
     }

@@ -19,12 +19,14 @@ use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::{Offset, TopicPartitionList};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Hands librdkafka's logs and errors to `tracing`, where they are silent unless asked for.
 #[derive(Debug, Default)]
 pub struct LogContext {
     epochs: Option<Epochs>,
+    /// Set when an EndTxn request gets no answer. librdkafka then sends it again, and the call shows nothing of that.
+    has_unanswered_end: Arc<AtomicBool>,
 }
 
 /// Records each new epoch of an idempotent producer. Brokers recognise retries by their sequence numbers, which restart with each
@@ -73,6 +75,10 @@ impl ClientContext for LogContext {
         tracing::debug!(target: "librdkafka", ?level, fac, "{message}");
         if let Some(epochs) = self.epochs.as_ref().filter(|_| fac == "DRAIN") {
             epochs.hear(message);
+        }
+        if fac == "ENDTXN" && ["_TRANSPORT", "_TIMED_OUT"].iter().any(|code| message.contains(code))
+        {
+            self.has_unanswered_end.store(true, Ordering::Relaxed);
         }
     }
 

@@ -20,6 +20,8 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::producer::{FutureProducer, Producer};
 use rdkafka::{Offset, TopicPartitionList};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// How far a call of a transaction may exceed its timeout before it is abandoned.
@@ -30,6 +32,7 @@ pub(crate) struct LocalPair {
     producer: Option<FutureProducer<LogContext>>,
     portion: Option<usize>,
     consumer: Reader<LogContext>,
+    has_unanswered_end: Arc<AtomicBool>,
 }
 
 impl LocalPair {
@@ -58,11 +61,16 @@ impl LocalPair {
         let mut consumer = consumer_config(bootstrap, settings, &setup.group());
         set_default(&mut consumer, "enable.partition.eof", "true");
         set_default(&mut consumer, "auto.offset.reset", "error");
+        let has_unanswered_end = Arc::<AtomicBool>::default();
         Ok(LocalPair {
             topic: topic.topic.clone(),
-            producer: Some(producer.create_with_context(LogContext { epochs })?),
+            producer: Some(producer.create_with_context(LogContext {
+                epochs,
+                has_unanswered_end: has_unanswered_end.clone(),
+            })?),
             portion: sending::portion(&producer),
             consumer: Reader::new(&consumer, LogContext::default())?,
+            has_unanswered_end,
         })
     }
 
@@ -116,6 +124,10 @@ impl Pair for LocalPair {
                 "librdkafka did not return within its own time limit and 3 s more",
             )),
         }
+    }
+
+    fn take_unanswered_end(&self) -> bool {
+        self.has_unanswered_end.swap(false, Ordering::Relaxed)
     }
 
     fn is_fatal(&self) -> bool {

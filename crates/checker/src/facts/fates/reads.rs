@@ -117,7 +117,7 @@ impl Log<'_> {
             reached.zip(read.targets.get(name)).is_some_and(|(at, target)| at >= target)
                 && self.is_settled(self.ctx.lasts(record.writer))
                 && (!self.ctx.lasts(record.writer)
-                    || (read.completed && losses::reaches_targets(self.ctx)))
+                    || (read.completed && losses::reaches_target(self.ctx, self.id)))
         };
         // `losses` has the tails whose values identify them.
         let Some(offset) = record.offset.filter(|offset| {
@@ -132,7 +132,7 @@ impl Log<'_> {
             self.seen.span().is_some_and(|(_, highest)| offset <= highest)
                 || reached < read.targets.get(name)
                 || promises.is_compacted(name)
-                || (read.completed && losses::reaches_targets(self.ctx))
+                || (read.completed && losses::reaches_target(self.ctx, self.id))
         };
         self.seen.came_by(offset) || (reached.is_some_and(|at| offset < *at) && is_believed())
     }

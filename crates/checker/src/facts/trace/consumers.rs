@@ -307,7 +307,9 @@ impl Consumers {
                 let end = Request::End(level, Leader::Current, *reached);
                 traces.tell(name, (read.begin, read.end), end);
             }
-            if is_open {
+            if is_open
+                && (is_lenient || !read.completed || !crate::facts::losses::reaches_target(ctx, id))
+            {
                 continue;
             }
             let from = self

@@ -61,6 +61,18 @@ fn an_exception_is_a_warning_with_its_stack_trace_and_fails_only_on_request() {
             .map(|damage| run.command(&format!("check h.jsonl --fail-on {damage}"), "").0),
         [0, 1]
     );
+    let known = Vec::from_iter(
+        items(&run.report()["findings"])
+            .map(|one| format!("- {}", one["signature"].as_str().unwrap())),
+    );
+    let code = |known: &[String]| {
+        run.command("check h.jsonl --fail-on exceptions --known known", &known.join("\n")).0
+    };
+    assert_eq!([code(&known[1..]), code(&known)], [1, 0]);
+    let store = tempfile::tempdir().unwrap();
+    run.command(&format!("check h.jsonl --keep kept --store {}", store.path().display()), "");
+    let (_, listed) = run.command(&format!("findings --store {}", store.path().display()), "");
+    assert!(listed.lines().count() == 3 && listed.contains(second), "{listed}");
     let line = format!(
         "ticket h.jsonl --dry-run --tracker gitea --url http://127.0.0.1:9 --project a/b --anomaly {second}"
     );

@@ -15,6 +15,8 @@ enum Damage {
     Loss,
     /// The final read does not.
     LateLoss,
+    /// Nobody receives the last record of a partition.
+    LostEnd,
     Duplicate,
     AbortedRead,
 }
@@ -22,11 +24,7 @@ enum Damage {
 /// The records that are safely in the log at the end, each with the position of its completion. What was written while a late EndTxn
 /// arrived, or while a replica of a compacted topic was away, is left out: damage there is what the known bug does.
 fn intact(run: &Recording) -> Vec<(usize, Record)> {
-    let mut present = BTreeSet::from_iter(run.at_the_end());
-    // Without its last record, a log looks as if a transaction were still open there.
-    for last in BTreeMap::from_iter(run.at_the_end()) {
-        present.remove(&last);
-    }
+    let present = BTreeSet::from_iter(run.at_the_end());
     let is_cause = |row: &Value| {
         row["value"]["phase"] == "inject"
             && (row["api"] == "EndTxn"
@@ -79,8 +77,8 @@ fn polls_of<'r>(row: &'r mut Value, key: &'r str) -> impl Iterator<Item = &'r mu
 
 fn plant(run: &mut Recording, damage: Damage, (at, (key, value)): &(usize, Record)) {
     match damage {
-        Damage::Loss | Damage::LateLoss => {
-            let from = if matches!(damage, Damage::Loss) { 0 } else { run.final_read() };
+        Damage::Loss | Damage::LateLoss | Damage::LostEnd => {
+            let from = if matches!(damage, Damage::LateLoss) { run.final_read() } else { 0 };
             run.0[from..]
                 .iter_mut()
                 .flat_map(|row| polls_of(row, key))
@@ -123,12 +121,19 @@ fn unrelated_damage_in_the_recording_of_a_known_bug_is_a_new_finding() {
         let check = |run: &Recording| run.command("check h.jsonl -o json --known known", &known);
         assert_ne!(check(&run).0, 1, "{name}");
 
-        let mut kinds = vec![Damage::Loss, Damage::LateLoss];
+        let mut kinds = vec![Damage::Loss, Damage::LateLoss, Damage::LostEnd];
         kinds.extend((header["config"]["idempotence"] == true).then_some(Damage::Duplicate));
         kinds.extend((!own.contains(&"aborted-records-served")).then_some(Damage::AbortedRead));
-        let intact = intact(&run);
+        // Behind a transaction that hangs, no read reaches the end.
+        let is_whole = report["coverage"]["final_read"] == "completed";
+        let (intact, ends) = (intact(&run), BTreeMap::from_iter(run.at_the_end()));
+        let last = Vec::from_iter(
+            intact.iter().filter(|(_, (key, value))| is_whole && ends[key] == *value).cloned(),
+        );
         for damage in kinds.repeat(times) {
-            let (mut damaged, record) = (run.clone(), intact.choose(&mut rng).expect(name));
+            let among =
+                if matches!(damage, Damage::LostEnd) && !last.is_empty() { &last } else { &intact };
+            let (mut damaged, record) = (run.clone(), among.choose(&mut rng).expect(name));
             plant(&mut damaged, damage, record);
             let (code, text) = check(&damaged);
             let report: Value = text.parse().unwrap();
