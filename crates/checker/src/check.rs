@@ -8,7 +8,7 @@ use crate::facts::promises::Promises;
 use crate::facts::survey::Survey;
 use crate::facts::terms::Terms;
 use crate::facts::walk::Lag;
-use crate::facts::{Context, availability, counts};
+use crate::facts::{Context, availability, counts, recovery};
 use crate::judgement::answer::{self, Allowances};
 use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::explain::SummaryWriter;
@@ -319,8 +319,12 @@ impl Draft {
             coverage.notes.insert(0, told);
             open.into_iter().for_each(|why| coverage.reason("final-read-incomplete", why));
         }
+        let hangs = report.violations().any(|(name, _)| name == names::HANGING_TRANSACTION);
+        let stalled =
+            coverage.guarded("recovery", || recovery::open_question(ctx, hangs)).flatten();
         let unread = coverage.guarded("final-reads", || coverage::whole_reads(ctx)).flatten();
         unread.into_iter().for_each(|why| coverage.reason("final-read-incomplete", why));
+        stalled.into_iter().for_each(|why| coverage.reason("recovery-not-shown", why));
         let opaque = coverage.guarded("faults", || open::opaque_fault(ctx)).flatten();
         opaque.into_iter().for_each(|why| coverage.reason("unknown-function", why));
         let Some(cycles) = cycles.map(|cycles| coverage.noted("cycles", cycles)) else { return };

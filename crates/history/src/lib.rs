@@ -29,6 +29,7 @@ mod maintenance;
 pub mod note;
 pub mod parts;
 pub mod printed;
+pub mod recovery;
 pub mod schema;
 pub mod wellformed;
 pub mod wire;

@@ -291,6 +291,10 @@ fn events(out: &mut String, example: &Example, history: &History) {
 fn line(history: &History, row: usize) -> String {
     let event = history.event(row);
     let time = event.time.map_or_else(String::new, |t| format!(" at {},", words::seconds(t)));
+    // Its value is what the sentence of the case has told.
+    if perjury_history::recovery::Recovery::at(history, row).is_some() {
+        return format!("[{}]{time} the clients' recovery ended", event.index);
+    }
     let who = match event.process {
         Some(Process::Client(n)) => format!("client {n}"),
         Some(other) => other.to_string(),

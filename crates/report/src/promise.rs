@@ -26,11 +26,12 @@ pub enum Promise {
     Deletion,
     ShareDelivery,
     StableBrokers,
+    Recovery,
 }
 
 impl Promise {
     /// All of them.
-    pub const ALL: [Promise; 15] = [
+    pub const ALL: [Promise; 16] = [
         Promise::Durability,
         Promise::NoDuplicates,
         Promise::Order,
@@ -46,6 +47,7 @@ impl Promise {
         Promise::Deletion,
         Promise::ShareDelivery,
         Promise::StableBrokers,
+        Promise::Recovery,
     ];
 
     /// Its name, what it means, and the anomaly whose rule says whether a configuration makes it.
@@ -99,6 +101,11 @@ impl Promise {
             Promise::StableBrokers => {
                 ["stable brokers", "No broker ends unless it is stopped.", "broker-crash"]
             }
+            Promise::Recovery => [
+                "recovery",
+                "Clients, groups and replicas work again once faults are healed.",
+                "stuck-producer",
+            ],
             Promise::RecoveryTime => [
                 "recovery time",
                 "Writes and reads resume in time after a fault.",

@@ -13,7 +13,7 @@ use perjury_worker::observe::{self, CurrentFault};
 use perjury_worker::recorder::{Draft, Recorder};
 use perjury_worker::session::Shared;
 use perjury_worker::workloads::FinalPhase;
-use perjury_worker::{nemesis, workloads};
+use perjury_worker::{nemesis, recovery, workloads};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
@@ -138,10 +138,12 @@ async fn phases(run: &Run<'_>, current: &Arc<CurrentFault>) -> Result<(), Interr
             None => work(run, &shared, current).await,
         }
     };
-    let (ended, is_cut) = tokio::select! {
-        outcome = working => outcome?,
-        Err(error) = in_force.follow() => return Err(error.into()),
+    let outcome = tokio::select! {
+        outcome = working => outcome,
+        Err(error) = in_force.follow() => Err(error.into()),
     };
+    shared.survivors.clear();
+    let (ended, is_cut) = outcome?;
     in_force.record(console).await?;
     observe::stored_epochs(&shared, cluster.driver().as_ref()).await?;
     recorder.record(Draft::note(RunPhase::Done))?;
@@ -173,7 +175,7 @@ fn shared(
     Shared { security, ..Shared::new(worker, bootstrap, recorder.clone(), Arc::default()) }
 }
 
-/// The main phase and the final reads. Returns how those ended, and whether somebody cut the main phase short.
+/// The main phase, the recovery and the final reads. Returns how those ended, and whether somebody cut the main phase short.
 async fn work(
     run: &Run<'_>,
     shared: &Arc<Shared>,
@@ -183,6 +185,7 @@ async fn work(
     let Means { stop, console, .. } = means;
     shared.recorder.record(Draft::note(RunPhase::Main))?;
     let early = stop.early.child_token();
+    let in_sync = recovery::partitions(&shared.plan, cluster, true);
     let main = async {
         match plan.scenario {
             None => main_phase(cluster, shared, current, &early, console).await,
@@ -201,6 +204,11 @@ async fn work(
             main.await?;
         }
     }
+    shared.recorder.record(Draft::note(RunPhase::Recovery))?;
+    let recovering = recovery::run(shared, cluster, &in_sync, &early);
+    showing(recovering, console, || Phase::of_clients("recovering", shared))
+        .await
+        .map_err(Interruption::Session)?;
     let is_cut = stop.early.is_cancelled();
     let last = async {
         let movable = plan.cluster.may_move_leaders().then_some(cluster.as_ref());

@@ -10,6 +10,7 @@ pub fn tries(workload: Workload, promise: Promise) -> bool {
         Promise::Durability
         | Promise::NoDuplicates
         | Promise::Order
+        | Promise::Recovery
         | Promise::RecoveryTime
         | Promise::StableBrokers => true,
         Promise::AtomicTransactions | Promise::Isolation => workload.is_transactional(),

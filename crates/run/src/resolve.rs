@@ -171,6 +171,10 @@ impl Settings {
             fault_duration_ms: millis(self.fault_duration, timing.fault),
             schedule: Vec::new(),
         };
+        if self.recovery_time_limit.is_none() {
+            worker.recovery_limit_ms =
+                worker.recovery_limit_ms.max(perjury_worker::recovery::timeouts_ms(&worker));
+        }
         match &self.schedule {
             None if self.upgrade_to.is_some() => worker.schedule_around_upgrade(),
             None => worker.schedule_faults(),

@@ -189,7 +189,7 @@ pub struct Settings {
     /// Stop at the first violation that no later event can undo. What was acknowledged is still read back.
     #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = FAULTS)]
     pub fail_fast: Option<bool>,
-    /// How long the cluster may take to recover after the last fault [default: 20s, more for slow clusters].
+    /// How long anything may go without progress after the last fault [default: 20s, more for slow clusters and long timeouts].
     #[arg(long, value_name = "DURATION", help_heading = FAULTS)]
     pub recovery_time_limit: Option<Span>,
     /// How long the final reads may take [default: 60s, more after many hours].

@@ -190,6 +190,8 @@ mod tests {
             "transactional-id-expiry",
             "acquisition",
             "lock-expiry",
+            "unseen-delivery",
+            "lock-lost",
         ];
         assert_eq!(unused, [&["offsets-expire"][..], &outside].concat());
     }

@@ -28,6 +28,7 @@ mod model;
 pub mod moves;
 mod outside;
 mod search;
+pub mod share;
 mod slice;
 pub mod trace;
 

@@ -20,6 +20,7 @@ pub use crate::model::{FORMER_LEADER, HIGH_WATERMARK, LAST_STABLE_OFFSET, UNCLEA
 pub use crate::outside::{
     ACQUISITION, DELETION_UNDONE, FOLLOWER_BEHIND, LOCK_EXPIRY, TRANSACTIONAL_ID_EXPIRY,
 };
+pub use crate::share::{LOCK_LOST, UNSEEN_DELIVERY};
 use perjury_history::Claim;
 
 /// Something that may happen although no operation shows it.
@@ -61,7 +62,7 @@ impl Move {
 }
 
 /// Every move.
-pub static ALL: [&Move; 41] = [
+pub static ALL: [&Move; 43] = [
     &LATE_WRITE,
     &PARTIAL_SEND,
     &RETRY,
@@ -103,4 +104,6 @@ pub static ALL: [&Move; 41] = [
     &TRANSACTIONAL_ID_EXPIRY,
     &ACQUISITION,
     &LOCK_EXPIRY,
+    &UNSEEN_DELIVERY,
+    &LOCK_LOST,
 ];

@@ -23,6 +23,7 @@ pub mod plan;
 pub mod progress;
 pub mod properties;
 pub mod recorder;
+pub mod recovery;
 pub mod schedule;
 pub mod seam;
 mod segments;

@@ -51,6 +51,8 @@ pub(crate) struct Ended {
     pub(crate) is_open: bool,
     /// The last offset that was acknowledged.
     offset: Option<i64>,
+    /// The code of its error.
+    error: Option<String>,
 }
 
 /// The operations of a client that are in flight.
@@ -103,7 +105,8 @@ impl Session {
         tombstone: bool,
     ) -> Result<Option<i64>, SessionError> {
         let operation = self.enqueue(self.process, partition, values, tombstone).await?;
-        let Ended { kind, is_open, offset, .. } = operation.end().await?;
+        let Ended { kind, is_open, offset, error, .. } = operation.end().await?;
+        self.last_error = error;
         match kind {
             Kind::Info => self.retire().await?,
             // A send that is still in flight may arrive later than everything that this producer sends next.
@@ -133,6 +136,27 @@ impl Session {
             self.crash().await?;
         }
         Ok(())
+    }
+
+    /// Sends one value, and says whether it was acknowledged. The producer is kept as in [`Session::send_on`], unless its error is fatal.
+    pub(crate) async fn send_and_wait(
+        &mut self,
+        partition: i32,
+        value: i64,
+    ) -> Result<bool, SessionError> {
+        if self.shared.plan.shape == Shape::Pipelined {
+            self.in_flight.settle(0).await?;
+            let process = self.in_flight.free.pop().unwrap_or_else(|| self.next_process());
+            let ended = self.enqueue(process, partition, &[value], false).await?.end().await?;
+            self.in_flight.free.extend((!ended.is_open).then_some(process));
+            self.last_error = ended.error;
+        } else {
+            self.send(partition, value).await?;
+        }
+        if self.last_error.is_some() && self.client.is_fatal() {
+            self.crash().await?;
+        }
+        Ok(self.last_error.is_none())
     }
 
     pub(crate) async fn enqueue(
@@ -193,7 +217,14 @@ impl Operation {
         }
         let is_open = trouble.is_some_and(|outcome| outcome.kind == Kind::Info);
         let offset = offsets().flatten().next_back().flatten();
-        Ok(Ended { process, acknowledged: offsets().flatten().count(), kind, is_open, offset })
+        Ok(Ended {
+            process,
+            acknowledged: offsets().flatten().count(),
+            kind,
+            is_open,
+            offset,
+            error: trouble.map(|outcome| outcome.code.clone()),
+        })
     }
 }
 

@@ -8,6 +8,7 @@ use crate::pacing::PhaseClock;
 use crate::plan::{ClientSettings, Shape, TopicSettings, WorkerPlan};
 use crate::progress::Progress;
 use crate::recorder::{Draft, Recorder, RecorderError};
+use crate::recovery::Survivors;
 use crate::seam::AskError;
 use crate::sends::InFlight;
 use perjury_cluster::probe::Security;
@@ -56,6 +57,8 @@ pub struct Shared {
     pub progress: Arc<Progress>,
     /// When the main phase began, and when it is over.
     pub time: PhaseClock,
+    /// The clients that outlast it.
+    pub survivors: Survivors,
 }
 
 impl Shared {
@@ -76,6 +79,7 @@ impl Shared {
             recorder,
             progress,
             time,
+            survivors: Survivors::default(),
         }
     }
 
@@ -148,7 +152,9 @@ pub struct Session {
     pub(crate) pipelines: bool,
     pub(crate) client: Client,
     pub(crate) in_flight: InFlight,
-    assigned: Vec<i32>,
+    pub(crate) assigned: Vec<i32>,
+    /// The code of the error with which a send or a transaction last ended.
+    pub(crate) last_error: Option<String>,
     marks_final: bool,
     /// Whether the present process has taken its transactional id over.
     pub(crate) initialised: bool,
@@ -185,6 +191,7 @@ impl Session {
             client,
             in_flight: InFlight::default(),
             assigned: Vec::new(),
+            last_error: None,
             marks_final: false,
             initialised: false,
         })
@@ -348,9 +355,9 @@ impl Session {
         let fresh = self.role.client(&self.shared, self.process)?;
         std::mem::replace(&mut self.client, fresh).close().await;
         self.initialised = false;
-        if self.role.resumes && !self.assigned.is_empty() && !self.marks_final {
-            let again = self.assigned.clone();
-            self.assign(&again, StartAt::Recent).await?;
+        let before = std::mem::take(&mut self.assigned);
+        if self.role.resumes && !before.is_empty() && !self.marks_final {
+            self.assign(&before, StartAt::Recent).await?;
         }
         Ok(())
     }

@@ -121,11 +121,17 @@ impl Session {
                 self.initialised = true;
             }
             Err(error) => {
+                self.last_error = Some(error.code.clone());
                 self.shared.recorder.record(asked.ended(Kind::Info).with_error(error))?;
                 self.retire().await?;
             }
         }
         Ok(self.initialised)
+    }
+
+    /// The same, if its producer is transactional. That aborts what an earlier process has left open.
+    pub(crate) async fn take_id_over(&mut self) -> Result<bool, SessionError> {
+        Ok(self.role.transactional.is_none() || self.init_transactions().await?)
     }
 
     /// Runs a transaction, as an operation. The process must have taken its transactional id over.
@@ -140,6 +146,7 @@ impl Session {
         self.shared.recorder.record(invoked)?;
         let mut answers = Answers { usable: true, ..Answers::default() };
         let (kind, error) = self.attempt(request, &mut answers).await;
+        self.last_error = error.as_ref().map(|error| error.code.clone());
         self.complete(request, &mut answers, kind, error)?;
         self.count(&answers, kind);
         self.recover(request, &answers, kind).await

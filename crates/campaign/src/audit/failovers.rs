@@ -23,12 +23,12 @@ pub(super) fn of(workload: Workload) -> Vec<Strike> {
     match workload {
         Workload::Queue => vec![
             during(State::FollowersOut, brief(plain(LoseTail, Leader))),
+            on(LostAck, Kill, Involved),
             during(State::LeaderDown, on(Election, Kill, Involved)),
             before_catching_up,
             during(State::LeaderDown, brief(on(Recovery, Kill, Involved))),
             during(State::LeaderDown, on(IsrGrow, Kill, Leader)),
             brief(on(Ack, Kill, All)),
-            on(LostAck, Kill, Involved),
             plain(LoseTail, Leader),
             during(State::FollowerDown, on(IsrGrow, Kill, Leader)),
         ],

@@ -24,6 +24,7 @@ use perjury_report::catalogue::brief::brief;
 use perjury_run::{Promise, ResolveContext, RunPlan, Settings, Span, Survey};
 use perjury_store::RunDir;
 use perjury_worker::plan::{Action, ClientSettings, FaultKind, WorkerPlan, Workload};
+use perjury_worker::recovery::timeouts_ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -84,6 +85,9 @@ pub struct Audit {
     /// Whether its outcomes say which strikes were witnessed. Those of release 0.3.0 do not, so any fault counts for any promise there.
     #[serde(default)]
     has_strikes: bool,
+    /// Whether its runs end by showing that everything works again. Those of releases up to 0.4.0 did not.
+    #[serde(default)]
+    shows_recovery: bool,
     survey: Option<Survey>,
     /// One for each run of the campaign.
     rounds: Vec<Round>,
@@ -170,6 +174,7 @@ impl AuditPlan {
             given,
             faults,
             has_strikes: true,
+            shows_recovery: true,
             survey: None,
             rounds: Vec::new(),
         };
@@ -192,7 +197,11 @@ fn outlast_faults(worker: &mut WorkerPlan) {
     let usual = ClientSettings::default().send_timeout_ms;
     if worker.client.send_timeout_ms == usual && !worker.workload.is_transactional() {
         let fault = worker.fault_duration_ms.max(worker.nemesis_interval_ms);
+        let was_enough = worker.recovery_limit_ms >= timeouts_ms(worker);
         worker.client.send_timeout_ms = usual.max(fault.saturating_mul(FAULTS_A_SEND));
+        if was_enough {
+            worker.recovery_limit_ms = worker.recovery_limit_ms.max(timeouts_ms(worker));
+        }
     }
 }
 
@@ -216,7 +225,10 @@ impl Audit {
         // Nobody sees how the brokers of a cluster end that was running already.
         let has_processes = self.bases.iter().all(|base| !base.cluster.is_found());
         Promise::ALL.into_iter().filter(move |one| match one {
-            Promise::ShareDelivery => has_share,
+            Promise::ShareDelivery => has_share || self.shows_recovery,
+            Promise::Recovery => {
+                self.shows_recovery || self.outcomes().any(|(_, run)| run.broken.contains_key(one))
+            }
             Promise::StableBrokers => self.outcomes().any(|(_, run)| {
                 (run.exceptions.is_some() && has_processes) || run.broken.contains_key(one)
             }),

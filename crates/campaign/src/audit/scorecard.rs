@@ -514,6 +514,10 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
         (Standing::NotSupported, Some(why))
     } else if let Some(why) = excluded(promise, &audit.ruled_out) {
         (Standing::NotPromised, Some(format!("The settings rule it out: {why}.")))
+    } else if promise == Promise::ShareDelivery
+        && audit.bases.iter().all(|base| base.worker.workload != Workload::Share)
+    {
+        (Standing::NotSupported, Some("Its workload did not run: it needs --client java.".into()))
     } else {
         (Standing::NotTested, untested(audit, promise, is_over))
     };

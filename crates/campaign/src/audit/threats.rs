@@ -6,11 +6,13 @@ use super::outcome::Outcome;
 use super::requests::Api;
 use super::strike::State;
 use perjury_run::Promise;
-use perjury_worker::plan::FaultKind;
+use perjury_worker::plan::{FaultKind, Trigger};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Threat {
     Crash,
+    /// A leader has appended a batch and crashes before it answers, so the retry meets one that has to recognise the batch from its log.
+    CrashBeforeAnswer,
     /// A crash of any other broker leaves a group's offsets where they are.
     CoordinatorCrash,
     /// A crash, or anything else that stops a broker for a while.
@@ -25,7 +27,10 @@ pub(super) enum Threat {
 
 impl Threat {
     pub(super) fn to(promise: Promise, audit: &Audit) -> &'static [Threat] {
-        use Threat::{Cleaning, CoordinatorCrash, Crash, Late, LostAnswer, Outage, PowerLoss};
+        use Threat::{
+            Cleaning, CoordinatorCrash, Crash, CrashBeforeAnswer, Late, LostAnswer, Outage,
+            PowerLoss,
+        };
         match promise {
             Promise::Durability if audit.bases.iter().any(tolerates_power_loss) => {
                 &[Crash, PowerLoss]
@@ -34,12 +39,14 @@ impl Threat {
             Promise::Durability
             | Promise::Offsets
             | Promise::Deletion
+            | Promise::Recovery
             | Promise::RecoveryTime
             | Promise::StableBrokers => &[Crash],
             Promise::CommittedOffsets => &[CoordinatorCrash],
-            Promise::NoDuplicates | Promise::Order => {
-                &[Crash, LostAnswer(Api::Produce), Late(Api::Produce)]
+            Promise::NoDuplicates => {
+                &[CrashBeforeAnswer, LostAnswer(Api::Produce), Late(Api::Produce)]
             }
+            Promise::Order => &[Crash, LostAnswer(Api::Produce), Late(Api::Produce)],
             Promise::AtomicTransactions | Promise::ExactlyOnce => {
                 &[Crash, Late(Api::EndTxn), Late(Api::TxnOffsetCommit)]
             }
@@ -57,6 +64,10 @@ impl Threat {
         };
         match self {
             Threat::Crash => outcome.faults.iter().any(|kind| kind == FaultKind::Kill.as_str()),
+            Threat::CrashBeforeAnswer => outcome
+                .struck
+                .iter()
+                .any(|one| one.action == FaultKind::Kill && one.event == Some(Trigger::LostAck)),
             Threat::CoordinatorCrash => outcome.struck.iter().any(|one| one.kills_coordinator()),
             Threat::Outage => {
                 let mut long = outcome.struck.iter().filter(|one| !one.brief);
@@ -75,6 +86,7 @@ impl std::fmt::Display for Threat {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Threat::Crash => f.write_str("a killed broker"),
+            Threat::CrashBeforeAnswer => f.write_str("a leader killed before its Produce response"),
             Threat::CoordinatorCrash => f.write_str("a killed group coordinator"),
             Threat::Outage => f.write_str("a broker outage"),
             Threat::PowerLoss => f.write_str("a power loss of the last in-sync replica"),

@@ -171,9 +171,16 @@ pub(super) fn of_share_group(ctx: &Context<'_>, example: &Example, row: usize) -
         _ if one.row == row => {
             Some(format!("received offset {offset} of {name} (delivery {})", one.count))
         }
-        Some(answer) if answer.ended == Some(row) => {
-            let silence = if answer.is_unreported { ", and was told no outcome" } else { "" };
-            Some(format!("{} offset {offset} of {name}{silence}", answer.how.done()))
+        Some(answer) if answer.ended.is_some_and(|(ended, _)| ended == row) => {
+            let silence = if answer.reply == perjury_spec::share::Reply::Unreported {
+                ", and was told no outcome"
+            } else {
+                ""
+            };
+            Some(format!(
+                "{} offset {offset} of {name}{silence}",
+                crate::observations::done(answer.how)
+            ))
         }
         _ => None,
     })

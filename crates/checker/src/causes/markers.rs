@@ -7,9 +7,7 @@
 
 use super::chain::{self, did};
 use super::provers::Fit;
-use super::transactions::{
-    LATE_END, delivery, follows_unanswered_end, inits, late_end_of, of_producer,
-};
+use super::transactions::{LATE_END, delivery, inits, late_end_of, of_producer, unanswered_end};
 use super::{Proof, record_of};
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -87,6 +85,17 @@ impl Transaction {
         )
     }
 
+    /// Whether nobody received any record at its offsets here. After a failover that lost it, others would usually be there.
+    fn leaves_gaps(&self, ctx: &Context<'_>) -> bool {
+        let table = ctx.index.key(self.key);
+        let is_gap = |offset: i64| {
+            super::slots(ctx, self.key, offset, None)
+                .into_iter()
+                .all(|slot| !table.was_polled(slot))
+        };
+        written(ctx, self.key, self.row).into_iter().all(|(_, offset)| offset.is_some_and(is_gap))
+    }
+
     /// Whether only a marker of its own can hide it: the next transaction of its producer here was committed and read, or there was none.
     fn has_own_marker(&self, ctx: &Context<'_>) -> bool {
         match self.next(ctx) {
@@ -112,14 +121,21 @@ impl Transaction {
 
     /// Whether its producer's own unanswered EndTxn may have ended it.
     fn may_be_ended_late(&self, ctx: &Context<'_>) -> bool {
-        follows_unanswered_end(ctx, self.row, self.damage == Damage::Exposed) && self.is_split(ctx)
+        unanswered_end(ctx, self.row, self.damage == Damage::Exposed).is_some()
+            && self.is_split(ctx)
     }
 
-    /// The event which shows that a late EndTxn ended it: the delivery of one, or the coordinator's word that it had ended.
+    /// The event which shows that a late EndTxn ended it: the delivery of one, a commit without an answer, or the coordinator's
+    /// word that it had ended.
     fn late_end(&self, ctx: &Context<'_>) -> Option<Link> {
         let is_commit = self.is_split(ctx).then_some(self.damage == Damage::Exposed)?;
         if let Some(fault) = late_end_of(ctx, self.row, is_commit) {
             return delivery(ctx, fault, "EndTxn");
+        }
+        // A torn commit hides records as a late abort does, but nothing else commits one aborted transaction among many.
+        if let Some(row) = unanswered_end(ctx, self.row, true).filter(|_| is_commit) {
+            let done = "got no answer to its request to commit, and sent it again".to_owned();
+            return Some(did(ctx, Step::Acknowledged, row, None, done));
         }
         // A client need not report that its abort was refused. Then its next transaction is.
         let next = of_producer(ctx, self.row, self.row + 1..ctx.history.len())
@@ -190,7 +206,8 @@ pub(super) fn prove(ctx: &Context<'_>, rule: &Rule, example: &Example) -> Option
 
 pub(super) fn fits(ctx: &Context<'_>, rule: &Rule, example: &Example) -> Option<Vec<Fit>> {
     let own = Transaction::of(ctx, rule, example)?;
-    let is_hidden = own.damage == Damage::Missing && own.is_hidden(ctx) == Some(true);
+    let is_hidden =
+        own.damage == Damage::Missing && (own.is_hidden(ctx) == Some(true) || own.leaves_gaps(ctx));
     let is_aborted = own.damage == Damage::Exposed && !ctx.is_ok(own.row);
     let stayed = written(ctx, own.key, own.row)
         .iter()
@@ -212,7 +229,9 @@ pub(super) fn fits(ctx: &Context<'_>, rule: &Rule, example: &Example) -> Option<
         // Where Perjury delayed nothing, a late commit that nobody refused shows only as such records that stay.
         (
             cause::LATE_END_OF_TRANSACTION,
-            ((is_early || is_abandoned) && stayed && !has_delays) || own.may_be_ended_late(ctx),
+            ((is_early || is_abandoned) && stayed && !has_delays)
+                || own.may_be_ended_late(ctx)
+                || (is_early && unanswered_end(ctx, own.row, false).is_some()),
         ),
         (cause::ABORTED_RECORDS_SERVED, is_aborted && stayed),
         (cause::OLD_PRODUCER_ACCEPTED, is_abandoned || shares_id(ctx, own.row)),

@@ -272,8 +272,12 @@ fn finding(ctx: &Context<'_>, group: &mut Group, proofs: Vec<Option<Proof>>) -> 
         proved.unwrap_or_else(|| (0, proofs.flatten().chain(group.proof.clone()).collect()));
     let (name, cases) = group.parts.first()?;
     // What only a file or a process shows is no exchange between a client and a broker, so it has no chain and no diagram.
-    let is_remark =
-        |op: &u64| usize::try_from(*op).is_ok_and(|row| ctx.history.op(row) == Op::Remark);
+    let is_remark = |op: &u64| {
+        usize::try_from(*op).is_ok_and(|row| {
+            ctx.history.op(row) == Op::Remark
+                || ctx.around.recoveries.iter().any(|(own, _)| *own == row)
+        })
+    };
     let of_clients = |at: usize| {
         cases
             .examples
@@ -328,6 +332,9 @@ fn missing(ctx: &Context<'_>, anomaly: &str) -> String {
         }
         None if names::is_of_process(anomaly) => {
             "The end of that broker's log may say why.".to_owned()
+        }
+        None if catalogue::entry(anomaly).is_some_and(|entry| entry.clause == catalogue::Clause::Progress) => {
+            "The brokers' logs since the last fault may say why, and a replay with another client whether it is the client's doing.".to_owned()
         }
         None if ctx.around.nodes.spoke() => UNEXPLAINED.to_owned(),
         None => SILENT.to_owned(),

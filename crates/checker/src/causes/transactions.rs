@@ -48,28 +48,26 @@ pub(super) fn late_end_of<'c>(
     })
 }
 
-/// Whether the producer of this transaction had left such an EndTxn unanswered just before. That fits a late end, and does not prove it.
-/// Where Perjury has delayed requests, its own record of them decides.
-pub(super) fn follows_unanswered_end(ctx: &Context<'_>, row: usize, is_commit: bool) -> bool {
+/// The operation in which the producer of this transaction had got no answer to such an EndTxn just before. Where Perjury has delayed
+/// requests, its own record of them decides.
+pub(super) fn unanswered_end(ctx: &Context<'_>, row: usize, is_commit: bool) -> Option<usize> {
     /// Each unanswered request would otherwise account for all that its producer does later.
     const LATE_NS: i64 = 5_000_000_000;
     let (history, end) = (ctx.history, if is_commit { Kind::Ok } else { Kind::Fail });
-    let Some(invoked) = ctx.invoked(row).filter(|_| history.says(Field::UnansweredEnd)) else {
-        return false;
-    };
+    let invoked = ctx.invoked(row).filter(|_| history.says(Field::UnansweredEnd))?;
     let since = history.time(invoked).map(|time| time.saturating_sub(LATE_NS));
     let mut before = (0..invoked).rev().take_while(|earlier| history.time(*earlier) >= since);
-    before.any(|earlier| {
-        history.process(earlier) == history.process(row)
-            && history.kind(earlier) == end
-            && history.has_unanswered_end(earlier)
-    }) && !ctx.around.faults.iter().any(|fault| fault.delayed(history, "EndTxn"))
+    let is_own = |earlier: &usize| {
+        history.process(*earlier) == history.process(row) && history.kind(*earlier) == end
+    };
+    let found = before.find(|earlier| is_own(earlier) && history.has_unanswered_end(*earlier))?;
+    (!ctx.around.faults.iter().any(|fault| fault.delayed(history, "EndTxn"))).then_some(found)
 }
 
 /// The example is an offset that only an aborted transaction had tried to commit.
 pub(super) fn fits_kept(ctx: &Context<'_>, example: &Example) -> Option<Vec<Fit>> {
     let row = aborted_commit(ctx, example)?;
-    let is_late = follows_unanswered_end(ctx, row, true)
+    let is_late = unanswered_end(ctx, row, true).is_some()
         || ctx.history.error(row).is_some_and(says_transaction_ended);
     is_late.then(|| vec![Fit::alone(cause::LATE_END_OF_TRANSACTION)])
 }

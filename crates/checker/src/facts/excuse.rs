@@ -6,7 +6,7 @@
 use super::retention::Retention;
 use crate::report::Judgement;
 use perjury_history::Claim;
-use perjury_spec::moves::ALL;
+use perjury_spec::moves::{ALL, LEADER_LOST, UNCLEAN_ELECTION};
 use perjury_spec::{Decision, Move};
 use serde::{Deserialize, Serialize};
 
@@ -104,6 +104,11 @@ impl Excuse {
     pub(super) fn and(self, other: Excuse) -> Self {
         let (note, need) = (self.note.or(other.note), self.need.or(other.need));
         Excuse { moves: self.moves | other.moves, note, need }
+    }
+
+    /// Whether it takes a new leader that lacks the end of the log.
+    pub(crate) fn takes_election(self) -> bool {
+        self.moves & Excuse::by(&[&LEADER_LOST, &UNCLEAN_ELECTION]).moves != 0
     }
 
     /// The one that settles more, or else the first.

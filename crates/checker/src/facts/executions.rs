@@ -45,6 +45,7 @@ pub(crate) enum Opinion {
     Explained {
         ruling: Ruling,
         is_cut: bool,
+        takes_election: bool,
     },
     Refuted,
     None(Unsearched),
@@ -155,7 +156,11 @@ impl Context<'_> {
         let ruling = excuse.ruling();
         let rule = format!("An execution of Kafka gives the same answers. {}", ruling.rule);
         let ruling = Ruling { rule: rule.trim_end().into(), ..ruling };
-        Opinion::Explained { ruling, is_cut: moves.contains(&&UNCLEAN_ELECTION) }
+        Opinion::Explained {
+            ruling,
+            is_cut: moves.contains(&&UNCLEAN_ELECTION),
+            takes_election: excuse.takes_election(),
+        }
     }
 
     /// Passes on the trace of each topic-partition. As many are written together as fit the memory of a search.

@@ -448,8 +448,10 @@ pub(super) fn reaches_target(ctx: &Context<'_>, id: KeyId) -> bool {
 
 /// Whether no open transaction can have hidden a record from the final read.
 fn sees_all(ctx: &Context<'_>, id: KeyId) -> bool {
-    let is_plain =
-        || ctx.history.recorder == Recorder::Perjury && !ctx.hides_uncommitted(ctx.index.key(id));
+    let is_plain = || {
+        ctx.history.recorder == Recorder::Perjury
+            && ctx.history.stated_config().transactional == Some(false)
+    };
     ctx.history.stated_config().isolation_level == Some(IsolationLevel::ReadUncommitted)
         || is_plain()
         || ctx.was_stable_at_the_end(id)
@@ -529,7 +531,7 @@ fn without_place(ctx: &Context<'_>) -> Vec<LostTail> {
                 && ctx.clocks.agree(ctx.history, [writer, answer.row])
                 && ctx.is_ok(writer)
                 && ctx.promises.durable(ctx.acks(writer))
-                && !ctx.around.may_have_moved(ctx.history, writer, answer.row)
+                && !ctx.may_be_deposed(&answer.key, writer, answer.row)
         };
         let unplaced =
             key.slots().filter(|s| key.first_and_last(*s).is_none() && !key.was_polled(*s));

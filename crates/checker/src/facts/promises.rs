@@ -65,6 +65,8 @@ pub(crate) struct Promises {
     pub(super) risks: Arc<Risks>,
     /// What they may have done. Only the promises of [one case](Promises::under) have any.
     pub(crate) harms: Harms,
+    /// Whether no election can have caused that case.
+    pub(crate) is_uncut: bool,
     /// Whether there are transactions, as far as the history says.
     pub(crate) has_transactions: bool,
     /// Whether a dump shows that records which were read had been aborted.
@@ -93,19 +95,7 @@ impl Promises {
     /// where they changed, the weaker promise counts. How consumers get their partitions is taken from the header, else from the
     /// options, else from what they did.
     pub(crate) fn new(history: &Recording<'_>, around: &FaultTimeline, options: &Options) -> Self {
-        let of_use = |one: &&Described| one.topic.as_ref().is_none_or(|t| is_used(history, t));
-        let described: Vec<&Described> = around.described.iter().filter(of_use).collect();
-        let is_described = |key: &str| {
-            described
-                .iter()
-                .any(|d| d.topic.as_ref().is_some_and(|topic| topic == self::topic(key)))
-        };
-        let others =
-            (0u32..).zip(0..history.keys_len()).any(|(id, _)| match history.key(KeyId(id)) {
-                Scalar::Str(key) => self::topic(key) != &**key && !is_described(key),
-                Scalar::Int(_) => false,
-            });
-        let in_force = InForce::new(history.stated_config(), &described, others, options);
+        let in_force = in_force(history, around, options);
         let mut config = in_force.weakest();
         turn_off_idempotence(&mut config);
         if config.sub_via.is_empty() {
@@ -146,6 +136,7 @@ impl Promises {
                 .any(|field| history.rows_that_may_say(field).any(asks_for_less)),
             risks: Arc::new(Risks::of(history, around, &config)),
             harms: Harms::default(),
+            is_uncut: false,
             has_transactions,
             has_dumped_aborts: history.printed.has_aborted_reads(),
             has_plain_sends: is_transactional_by_ids
@@ -328,6 +319,20 @@ impl Promises {
     pub(crate) fn subscribes(&self) -> bool {
         self.config.sub_via.contains(&SubVia::Subscribe)
     }
+}
+
+/// The settings of the topics that the history uses.
+fn in_force(history: &Recording<'_>, around: &FaultTimeline, options: &Options) -> InForce {
+    let of_use = |one: &&Described| one.topic.as_ref().is_none_or(|t| is_used(history, t));
+    let described: Vec<&Described> = around.described.iter().filter(of_use).collect();
+    let is_described = |key: &str| {
+        described.iter().any(|d| d.topic.as_ref().is_some_and(|topic| topic == self::topic(key)))
+    };
+    let others = (0u32..).zip(0..history.keys_len()).any(|(id, _)| match history.key(KeyId(id)) {
+        Scalar::Str(key) => self::topic(key) != &**key && !is_described(key),
+        Scalar::Int(_) => false,
+    });
+    InForce::new(history.stated_config(), &described, others, options)
 }
 
 /// Settings that conflict with idempotence turn it off, unless it was asked for (Kafka producer configuration,

@@ -189,8 +189,10 @@ pub(crate) struct Beginnings {
     /// The same as `seen` with what was held, by the rows since which each is known, with the lowest offset from there on. Few
     /// histories need it.
     later: OnceLock<BTreeMap<KeyId, Vec<(Beginning, i64)>>>,
-    /// The places of records that were too old for retention when they were written.
-    old: FxHashSet<(KeyId, i64)>,
+    /// The timestamps of the records that are too old for retention beside the newest one, by their places.
+    old: FxHashMap<(KeyId, i64), i64>,
+    /// The Unix time in milliseconds at which the history began, as late as any timestamp suggests.
+    origin: Option<i64>,
     /// Those of records whose producers set their timestamps, if nothing shows how long ago these are.
     undated: FxHashSet<(KeyId, i64)>,
     /// The row from which on a fault may have moved the clocks of brokers.
@@ -226,6 +228,9 @@ impl Beginnings {
             all.read(ctx, true);
         }
         (all.old, all.undated) = (old(ctx), undated(ctx));
+        // A much newer timestamp shows the present.
+        all.undated.retain(|place| !all.old.contains_key(place));
+        all.origin = origin(ctx, !all.old.is_empty());
         let moves_clocks = |fault: &&Fault| fault.effect == Effect::MovesClocks;
         let own = ctx.around.faults.iter().find(moves_clocks).map(|fault| fault.row);
         let foreign = ctx.around.foreign.iter().find(|fault| fault.effect == Effect::MovesClocks);
@@ -375,7 +380,12 @@ impl Beginnings {
         let are_moved = self.clocks_moved.is_some_and(|row| by.is_none_or(|by| row < by));
         let apart = if are_moved { MOVED_CLOCKS_NS } else { CLOCKS_NS };
         let is_old = || {
-            place.is_some_and(|offset| self.old.contains(&(id, offset)))
+            let by_timestamp = |ts: &i64| {
+                let sent =
+                    self.origin.map(|origin| ts.saturating_sub(origin).saturating_mul(NS_PER_MS));
+                sent.zip(now).is_none() || retention.may_delete(sent, now, apart)
+            };
+            place.and_then(|offset| self.old.get(&(id, offset))).is_some_and(by_timestamp)
                 || retention.may_delete(sent(ctx, key, slot), now, apart)
         };
         let excuse = match () {
@@ -458,8 +468,8 @@ fn is_settled(ctx: &Context<'_>, row: usize) -> bool {
 }
 
 /// The places of records whose timestamps are older than retention allows, checked against the newest one of all.
-fn old(ctx: &Context<'_>) -> FxHashSet<(KeyId, i64)> {
-    let mut old = FxHashSet::default();
+fn old(ctx: &Context<'_>) -> FxHashMap<(KeyId, i64), i64> {
+    let mut old = FxHashMap::default();
     let Some(age) = ctx.promises.retention.age.map(|ns| ns / NS_PER_MS) else { return old };
     let times = || ctx.history.record_metas().filter_map(|meta| meta.ts);
     let mut given = ctx.producer_timestamps();
@@ -470,17 +480,45 @@ fn old(ctx: &Context<'_>) -> FxHashSet<(KeyId, i64)> {
     let all = rows.filter_map(|row| ctx.history.record_ts(row));
     let latest = all.fold(newest, i64::max);
     given.retain(|(.., ts)| latest.saturating_sub(*ts) >= age);
-    old.extend(given.into_iter().map(|(id, offset, _)| (id, offset)));
+    old.extend(given.into_iter().map(|(id, offset, ts)| ((id, offset), ts)));
     // Most histories have none, and some have millions of records.
     if !times().any(is_old) {
         return old;
     }
     ctx.for_each_meta(|id, offset, _, meta| {
-        if meta.ts.is_some_and(is_old) {
-            old.extend(offset.map(|offset| (id, offset)));
-        }
+        old.extend(offset.map(|offset| (id, offset)).zip(meta.ts.filter(|ts| is_old(*ts))));
     });
     old
+}
+
+/// See [`Beginnings::origin`]. A producer that does not choose timestamps takes them when it sends.
+fn origin(ctx: &Context<'_>, is_needed: bool) -> Option<i64> {
+    let has_timestamps = ctx.overall.newest.is_some() || ctx.history.says(Field::RecordTs);
+    if !has_timestamps
+        || !ctx.promises.retention.has_age_limit()
+        || ctx.history.window().is_some()
+        || !ctx.history.holds_anywhere("has old records", is_needed)
+    {
+        return None;
+    }
+    let mut latest = None;
+    let mut note = |id: KeyId, slot: Option<Slot>, ts: Option<i64>| {
+        let key = ctx.index.key(id);
+        let row = slot.and_then(|slot| sent_from(key, slot).or(key.first_read(slot)));
+        latest = latest
+            .max(row.and_then(|row| Some(ts?.saturating_sub(ctx.history.time(row)? / NS_PER_MS))));
+    };
+    ctx.for_each_meta(|id, offset, value, meta| {
+        note(id, ctx.index.key(id).slot_of_record(offset, value), meta.ts)
+    });
+    for (id, offset, ts) in ctx.producer_timestamps() {
+        note(id, ctx.index.key(id).slot_at_offset(offset), Some(ts));
+    }
+    ctx.history
+        .pooled("origin", Vec::from_iter(latest))
+        .into_iter()
+        .max()
+        .filter(|_| ctx.clock_doubt.is_none())
 }
 
 /// The places of records with their producers' own timestamps, in the logs in which no other record has one that shows the present.

@@ -1,87 +1,146 @@
-//! What became of each acknowledged record in a share group, and what may have cost it a delivery that no member saw.
+//! The records of a share group and the events that may have hit them, in the terms of the specification.
 
 use super::Context;
-use crate::observations::{Acknowledged, Delivery, Op};
-use perjury_history::{Kind, MopRef};
+use super::excuse::Excuse;
+use super::questions::Question;
+use crate::observations::{Effect, Fault, Message, Op};
+use crate::points::Points;
+use perjury_history::{FaultDomain, FaultType, KeyId, Kind, MopRef};
 use perjury_report::words;
-
-/// For how many nanoseconds brokers and clients still recover from a fault, and by how many a new leader may be seen late.
-pub(crate) const AFTERMATH: i64 = 10_000_000_000;
+use perjury_spec::share::{self, Acknowledged, Breach, Events, Limits, Record, Reply, State};
+use serde::{Deserialize, Serialize};
+use std::cell::Cell;
+use std::collections::BTreeMap;
 
 /// An acknowledged record.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Shared<'c> {
+    id: KeyId,
     pub(crate) key: &'c str,
     pub(crate) offset: i64,
     /// The completion of its send.
     pub(crate) sent: usize,
-    pub(crate) deliveries: &'c [Delivery],
-    pub(crate) fate: Fate,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
-    Settled(Acknowledged),
-    AtLimit,
-    /// Neither, although in this row the group is done with it.
-    Passed(usize),
-    Open,
+    pub(crate) record: Record<'c>,
 }
 
 /// All acknowledged records of the topic-partitions that the group knows.
 pub(crate) fn records<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = Shared<'c>> {
-    sends(ctx).filter_map(|(sent, key, offset)| {
-        let all = &ctx.history.deliveries;
-        let (key, partition) = all.partitions.get_key_value(&key)?;
+    let time = |row: usize| ctx.history.time(row).unwrap_or(0);
+    sends(ctx).filter_map(move |(sent, id, offset)| {
+        let (key, partition) = ctx.history.deliveries.partitions.get_key_value(&ctx.key(id))?;
         let deliveries = partition.records.get(&offset).map_or(&[][..], Vec::as_slice);
         let passed =
             partition.starts.get(partition.starts.partition_point(|(_, start)| *start <= offset));
-        // An acknowledgement without a confirmation may have taken effect.
-        let settled = deliveries
-            .iter()
-            .filter_map(Delivery::settling)
-            .max_by_key(|answer| answer.is_confirmed);
-        let is_at_limit =
-            all.limits.is_some_and(|(_, limit)| deliveries.iter().any(|one| one.count >= limit));
-        let fate = match (settled, passed) {
-            (Some(answer), _) => Fate::Settled(answer.how),
-            _ if is_at_limit => Fate::AtLimit,
-            (_, Some((row, _))) => Fate::Passed(*row),
-            _ => Fate::Open,
+        let record = Record {
+            offset,
+            sent: time(ctx.began(sent)),
+            deliveries,
+            passed: passed.map(|(row, _)| (*row, time(*row))),
         };
-        Some(Shared { key, offset, sent, deliveries, fate })
+        Some(Shared { id, key, offset, sent, record })
     })
 }
 
-fn sends<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = (usize, String, i64)> {
+fn sends<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = (usize, KeyId, i64)> {
     ctx.history.client_ops(|op| op == Op::Send, |kind| kind == Kind::Ok).flat_map(move |row| {
         ctx.history.mops(row).filter_map(move |mop| match mop {
-            MopRef::Send { key, offset: Some(offset), .. } => Some((row, ctx.key(key), offset)),
+            MopRef::Send { key, offset: Some(offset), .. } if ctx.index.owns(key) => {
+                Some((row, key, offset))
+            }
             _ => None,
         })
     })
 }
 
-/// The fates in a sentence, and why they are not all known.
-pub(crate) fn account(ctx: &Context<'_>) -> (String, Option<String>) {
-    let (mut counts, sent) = ([0; 5], sends(ctx).count() as u64);
-    for Shared { fate, deliveries, .. } in records(ctx) {
-        counts[4] += u64::from(deliveries.len() > 1);
-        match fate {
-            Fate::Settled(Acknowledged::Accept) => counts[0] += 1,
-            Fate::Settled(_) => counts[1] += 1,
-            Fate::AtLimit => counts[2] += 1,
-            Fate::Passed(_) => counts[3] += 1,
-            Fate::Open => {}
+/// The group's settings. If nobody was told them, nothing is held against them.
+pub(crate) fn limits(ctx: &Context<'_>) -> Limits {
+    ctx.history.deliveries.limits.unwrap_or(Limits { lock: 0, deliveries: u64::MAX })
+}
+
+/// Every breach of a record's states, and what may explain it.
+pub(crate) fn breaches<'c>(
+    ctx: &'c Context<'c>,
+) -> impl Iterator<Item = (Shared<'c>, Breach<'c>, Option<Excuse>)> {
+    let (limits, mishaps) = (limits(ctx), Mishaps::find(ctx));
+    records(ctx).flat_map(move |one| {
+        let all = share::breaches(
+            &one.record,
+            limits,
+            &Partition { ctx, key: one.key, mishaps: &mishaps },
+        );
+        all.into_iter().map(move |(breach, by)| {
+            let removed = || matches!(breach, Breach::Passed).then(|| removal(ctx, &one)).flatten();
+            (one, breach, by.map(|by| Excuse::by(&[by])).or_else(removed))
+        })
+    })
+}
+
+/// A group's start offset follows the start of the log.
+fn removal(ctx: &Context<'_>, one: &Shared<'_>) -> Option<Excuse> {
+    let key = ctx.index.key(one.id);
+    key.slot_at_offset(one.offset)?;
+    ctx.emptied(one.id, key.index_from(one.offset), one.record.passed?.0)
+}
+
+/// How many records ended in each way.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Account {
+    sent: u64,
+    accepted: u64,
+    rejected: u64,
+    at_limit: u64,
+    passed: u64,
+    repeated: u64,
+    unjudged: u64,
+}
+
+impl Message for Account {}
+
+pub(crate) const ACCOUNT: Question<(), Account> = Question::new("share group", |ctx, ()| {
+    let (mut all, limits) =
+        (Account { sent: sends(ctx).count() as u64, ..Account::default() }, limits(ctx));
+    for Shared { record, .. } in records(ctx) {
+        all.repeated += u64::from(record.deliveries.len() > 1);
+        match record.state(limits) {
+            State::Settled(Acknowledged::Accept) => all.accepted += 1,
+            State::Settled(_) => all.rejected += 1,
+            State::AtLimit => all.at_limit += 1,
+            State::Passed => all.passed += 1,
+            State::Open => {}
         }
     }
-    let open = sent - counts[..4].iter().sum::<u64>();
-    let [accepted, rejected, at_limit, passed, again] = counts.map(words::count);
-    let told = format!(
-        "Of {} records the share group accepted {accepted}, rejected {rejected} and passed over {passed}; {at_limit} reached the delivery limit. \
-         It received {again} more than once.",
-        words::count(sent)
+    let mut unjudged = Vec::from_iter(
+        breaches(ctx).filter(|(.., excuse)| excuse.is_some()).map(|(one, ..)| (one.id, one.offset)),
     );
+    unjudged.dedup();
+    Account { unjudged: unjudged.len() as u64, ..all }
+});
+
+/// The fates in a sentence, and why they are not all known.
+pub(crate) fn account(ctx: &Context<'_>) -> (String, Option<String>) {
+    let shards = Vec::from_iter(ctx.gather(&ACCOUNT));
+    let sum = |figure: fn(&Account) -> u64| shards.iter().map(figure).sum::<u64>();
+    let (sent, unjudged) = (sum(|one| one.sent), sum(|one| one.unjudged));
+    let done = [
+        sum(|one| one.accepted),
+        sum(|one| one.rejected),
+        sum(|one| one.at_limit),
+        sum(|one| one.passed),
+    ];
+    let (open, [accepted, rejected, at_limit, passed]) =
+        (sent - done.iter().sum::<u64>(), done.map(words::count));
+    let mut told = format!(
+        "Of {} records the share group accepted {accepted}, rejected {rejected} and passed over {passed}; {at_limit} reached the delivery limit. \
+         It received {} more than once.",
+        words::count(sent),
+        words::count(sum(|one| one.repeated))
+    );
+    if unjudged > 0 {
+        let count = words::counted(unjudged, "record", "records");
+        told += &format!(
+            " {count} could not be judged, since a fault, an expired lock or retention may explain what members saw."
+        );
+    }
     let why = match open {
         _ if sent == 0 => Some("No send was acknowledged with an offset, so it is unknown what the share group had to receive.".into()),
         0 => None,
@@ -92,7 +151,7 @@ pub(crate) fn account(ctx: &Context<'_>) -> (String, Option<String>) {
 
 /// Periods, for counting those that overlap another.
 #[derive(Debug)]
-pub(crate) struct Periods {
+struct Periods {
     starts: Vec<i64>,
     ends: Vec<i64>,
 }
@@ -105,29 +164,211 @@ impl Periods {
         Periods { starts, ends }
     }
 
-    /// Kills, or all other faults.
-    pub(crate) fn of_faults(ctx: &Context<'_>, kills: bool) -> Periods {
-        let faults = ctx.around.faults.iter().filter(|fault| fault.kills() == kills);
-        Periods::new(faults.map(|fault| {
-            (fault.start.unwrap_or(0), fault.healed.unwrap_or(i64::MAX).saturating_add(AFTERMATH))
-        }))
-    }
-
-    /// Those in which a member may have let the lock on a fetched record expire, or left without returning it.
-    pub(crate) fn of_absences(ctx: &Context<'_>, lock: i64) -> Periods {
-        let members = ctx.history.deliveries.polls.values();
-        Periods::new(members.flat_map(|polls| {
-            let stalls = polls
-                .array_windows()
-                .map(|[(_, ended), (_, next)]| (*ended, *next))
-                .filter(move |(from, to)| to.saturating_sub(*from) >= lock);
-            stalls.chain(polls.last().map(|(began, ended)| (*began, ended.saturating_add(lock))))
-        }))
-    }
-
-    pub(crate) fn within(&self, from: i64, to: i64) -> u64 {
+    fn within(&self, from: i64, to: i64) -> u64 {
         self.starts
             .partition_point(|start| *start <= to)
             .saturating_sub(self.ends.partition_point(|end| *end < from)) as u64
+    }
+}
+
+/// What one fault can do to the members' fetches from its brokers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Hit {
+    /// The broker ends, and its sessions with it.
+    Ends,
+    /// Responses come late or never, so each member loses one for each request timeout.
+    Silences,
+    /// A member loses its session when it acknowledges or misses its heartbeats.
+    Disconnects,
+    /// Responses are lost as fast as members reconnect.
+    DropsFetches,
+}
+
+impl Hit {
+    fn of(ctx: &Context<'_>, fault: &Fault) -> Option<Hit> {
+        // A name that nobody knows makes nothing legal.
+        let kind = (fault.effect != Effect::Opaque).then(|| fault.f.parse::<FaultType>().ok())?;
+        if kind.map(FaultType::domain) != Some(FaultDomain::Frames) {
+            let ends = matches!(fault.effect, Effect::TakesDown | Effect::TakesData)
+                && kind != Some(FaultType::Pause);
+            return Some(if ends { Hit::Ends } else { Hit::Silences });
+        }
+        let is_named =
+            |name: &str| fault.api(ctx.history).is_some_and(|api| api.eq_ignore_ascii_case(name));
+        match kind {
+            // Other connections carry these.
+            _ if is_named("Produce") || is_named("Fetch") => None,
+            Some(FaultType::HoldRequest | FaultType::HoldResponse) => Some(Hit::Silences),
+            _ if is_named("ShareFetch") || fault.api(ctx.history).is_none() => {
+                Some(Hit::DropsFetches)
+            }
+            _ => Some(Hit::Disconnects),
+        }
+    }
+}
+
+/// All that may cost a record a delivery.
+struct Mishaps<'c> {
+    /// By their beginning and their end.
+    faults: Points<(&'c Fault, Hit), 2>,
+    /// A member may have let the lock on a fetched record expire, or have left without returning it.
+    absences: Periods,
+    /// A member was in the group.
+    members: Periods,
+    /// An acknowledgement failed, perhaps with its session.
+    failures: Periods,
+    timeout: i64,
+    /// By topic-partition, the polls during which none of these was in effect.
+    calm: BTreeMap<&'c str, Vec<Poll>>,
+}
+
+/// The records of one topic-partition in one poll.
+struct Poll {
+    not_before: i64,
+    received: i64,
+    highest: i64,
+}
+
+impl<'c> Mishaps<'c> {
+    fn find(ctx: &'c Context<'c>) -> Self {
+        let (all, lock) = (&ctx.history.deliveries, limits(ctx).lock);
+        let span = |fault: &Fault| {
+            let began = fault.start.unwrap_or(0);
+            // A killed broker has no session to lose while it is down.
+            [began, if fault.kills() { began } else { fault.healed.unwrap_or(i64::MAX) }]
+        };
+        let absences = all.polls.values().flat_map(|polls| {
+            let gaps = polls.array_windows().map(|[(_, ended), (_, next)]| (*ended, *next));
+            let stalls = gaps.filter(move |(from, to)| to.saturating_sub(*from) >= lock);
+            stalls.chain(polls.last().map(|(began, ended)| (*began, ended.saturating_add(lock))))
+        });
+        let answers = all
+            .partitions
+            .values()
+            .flat_map(|one| one.records.values().flatten())
+            .filter_map(|one| one.answer);
+        let failed = answers.filter(|one| matches!(one.reply, Reply::Unknown | Reply::Unreported));
+        let failed = BTreeMap::from_iter(
+            failed.map(|one| (one.asked, one.ended.map_or(i64::MAX, |(_, time)| time))),
+        );
+        let mut mishaps = Mishaps {
+            faults: ctx
+                .around
+                .faults
+                .iter()
+                .filter_map(|fault| Some((span(fault), (fault, Hit::of(ctx, fault)?))))
+                .collect(),
+            absences: Periods::new(absences),
+            members: Periods::new(
+                all.polls.values().filter_map(|polls| Some((polls.first()?.0, polls.last()?.1))),
+            ),
+            failures: Periods::new(
+                failed
+                    .into_iter()
+                    .map(|(asked, ended)| (ctx.history.time(asked).unwrap_or(0), ended)),
+            ),
+            timeout: all.timeout.unwrap_or(lock).max(1),
+            calm: BTreeMap::new(),
+        };
+        for (key, partition) in &all.partitions {
+            let polls = partition.polls.iter().filter_map(|(row, offsets)| {
+                let highest = *offsets.last()?;
+                let one = partition.records.get(&highest)?.iter().rfind(|one| one.row == *row)?;
+                Some(Poll { not_before: one.not_before, received: one.received, highest })
+            });
+            let events = Partition { ctx, key, mishaps: &mishaps };
+            let calm = polls
+                .filter(|poll| events.unseen_deliveries(poll.not_before, poll.received) == 0)
+                .collect();
+            mishaps.calm.insert(key, calm);
+        }
+        mishaps
+    }
+}
+
+/// The events of one topic-partition.
+struct Partition<'a> {
+    ctx: &'a Context<'a>,
+    key: &'a str,
+    mishaps: &'a Mishaps<'a>,
+}
+
+impl Partition<'_> {
+    /// Whether such a fault hit its leader between two times. A member may give up a request until its timeout after the healing.
+    fn is_hit(&self, from: i64, to: i64, is_it: impl Fn(&Fault, Hit) -> bool) -> bool {
+        let from = from.saturating_sub(self.mishaps.timeout);
+        let terms = self
+            .ctx
+            .around
+            .nodes
+            .of(self.key)
+            .map_or(&[][..], |replicas| replicas.terms_between(from, to));
+        let is_own = |fault: &Fault| {
+            fault.nodes.is_empty()
+                || terms.is_empty()
+                || terms.iter().any(|term| fault.nodes.contains(&term.node))
+        };
+        // A member that cannot reach the group's coordinator loses its partitions, wherever they are.
+        let hit = |fault: &Fault, hit: Hit| {
+            if is_own(fault) || hit == Hit::Ends { hit } else { Hit::Disconnects }
+        };
+        self.mishaps
+            .faults
+            .all()
+            .at_most(0, to)
+            .at_least(1, from)
+            .any(|(fault, own)| is_it(fault, hit(fault, *own)))
+    }
+}
+
+impl Events for Partition<'_> {
+    fn has_election(&self, from: i64, to: i64) -> bool {
+        // Perjury records every leader that it sees.
+        self.ctx
+            .may_have_elected(self.key, from, to)
+            .unwrap_or_else(|| self.ctx.around.next_leader(Some(self.key), from).is_some())
+    }
+
+    fn has_lost_connection(&self, from: i64, to: i64) -> bool {
+        self.is_hit(from, to, |_, hit| hit != Hit::Ends)
+    }
+
+    fn overtaken(&self, offset: i64, after: i64) -> Option<i64> {
+        let polls = self.mishaps.calm.get(self.key)?;
+        let later = &polls[polls.partition_point(|poll| poll.received < after)..];
+        later
+            .iter()
+            .find(|poll| poll.not_before >= after && poll.highest > offset)
+            .map(|poll| poll.received)
+    }
+
+    fn count_on_both_sides(&self, offset: i64) -> Option<u64> {
+        let all = &self.ctx.history.deliveries.partitions.get(self.key)?.records;
+        let (lower, higher) =
+            (all.range(..offset).next_back()?.1.first()?, all.range(offset..).next()?.1.first()?);
+        ((lower.row, lower.count) == (higher.row, higher.count)).then_some(lower.count)
+    }
+
+    fn unseen_deliveries(&self, from: i64, to: i64) -> u64 {
+        let Mishaps { absences, members, failures, timeout, .. } = self.mishaps;
+        let (all, limit) = (
+            Cell::new(absences.within(from, to) + failures.within(from, to)),
+            limits(self.ctx).deliveries,
+        );
+        self.is_hit(from, to, |fault, hit| {
+            let (began, ended) =
+                (fault.start.unwrap_or(0).max(from), fault.healed.unwrap_or(i64::MAX).min(to));
+            all.set(
+                all.get().saturating_add(match hit {
+                    Hit::DropsFetches if began <= ended => u64::MAX,
+                    Hit::Silences if began <= ended => members
+                        .within(began, ended)
+                        .saturating_mul((ended.abs_diff(began) / timeout.unsigned_abs()).max(1)),
+                    _ => 1,
+                }),
+            );
+            all.get() >= limit
+        });
+        all.get()
     }
 }

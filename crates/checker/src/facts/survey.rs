@@ -4,10 +4,11 @@
 
 use super::availability::Progress;
 use super::counts::{self, OkOps};
-use crate::observations::{FaultTimeline, Recording};
+use crate::observations::{FaultTimeline, Op, Recorder, Recording};
 use crate::report::Counts;
 use perjury_history::Kind;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The survey of a history, or of a piece of one.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -21,11 +22,14 @@ pub(crate) struct Survey {
     pub(crate) demanded: Vec<u64>,
     /// How sends continued once all faults were healed.
     pub(crate) progress: Progress,
+    /// How many sends, polls and transactions of a run ended in each error while there was no fault.
+    pub(crate) calm_errors: BTreeMap<String, u64>,
 }
 
 impl Survey {
     pub(crate) fn of(history: &Recording<'_>, around: &FaultTimeline) -> Self {
         Survey {
+            calm_errors: calm_errors(history, around),
             invocations: history.client_rows(|_| true, |kind| kind == Kind::Invoke).count() as u64,
             counts: counts::completions(history),
             ok: OkOps::count(history, &bands(around)),
@@ -42,12 +46,37 @@ impl Survey {
         self.demanded.resize(next.demanded.len(), 0);
         self.demanded.iter_mut().zip(next.demanded).for_each(|(all, more)| *all += more);
         self.progress.append(next.progress);
+        next.calm_errors
+            .into_iter()
+            .for_each(|(code, count)| *self.calm_errors.entry(code).or_default() += count);
     }
 
     /// How many operations the whole history has.
     pub(crate) fn operations(&self, history: &Recording<'_>) -> u64 {
         self.invocations.max(history.operations())
     }
+}
+
+fn calm_errors(history: &Recording<'_>, around: &FaultTimeline) -> BTreeMap<String, u64> {
+    let (mut all, is_asked) =
+        (BTreeMap::new(), history.recorder == Recorder::Perjury && !around.is_watch);
+    // A piece may lack the invocation, so an error counts as a fault's for as long as a request takes to time out.
+    const TIMEOUT_NS: i64 = 15_000_000_000;
+    let is_meant =
+        |op: Op| is_asked && matches!(op, Op::Send | Op::Poll | Op::Txn | Op::ShareFetch);
+    for row in history.client_ops(is_meant, |kind| matches!(kind, Kind::Fail | Kind::Info)) {
+        let (Some(error), Some(time)) = (history.error(row), history.time(row)) else { continue };
+        let may_be_timeout =
+            error.meaning().is_ambiguous_in_kafka() || error.code == "client-stuck";
+        let since = if may_be_timeout { time.saturating_sub(TIMEOUT_NS) } else { time };
+        // The workloads abort and abandon transactions on purpose.
+        let is_intended =
+            history.op(row) == Op::Txn && matches!(error.code.as_str(), "aborted" | "crashed");
+        if !is_intended && around.last_during(since, time, |_| true).is_none() {
+            *all.entry(error.code.clone()).or_default() += 1;
+        }
+    }
+    all
 }
 
 /// The bands of witnessed faults, merged.

@@ -17,6 +17,15 @@ pub(crate) struct Terms {
     topic: Option<Durability>,
     producers: Weakest,
     harms: Harms,
+    /// Whether no election can have caused it, so that the settings which let one lose records permit nothing.
+    pub(crate) is_uncut: bool,
+}
+
+impl Terms {
+    /// The same for a case that no election can have caused, if it `is_uncut`.
+    pub(crate) fn uncut(self, is_uncut: bool) -> Terms {
+        Terms { is_uncut, ..self }
+    }
 }
 
 /// Since when a fault that cuts logs may explain a case.
@@ -43,6 +52,10 @@ impl Promises {
         terms.topic.inspect(|topic| topic.apply(&mut own.config));
         own.adopt(terms.producers);
         own.harms = terms.harms;
+        if terms.is_uncut {
+            (own.config.unclean_leader_election, own.harms.elects_unclean) = (Some(false), false);
+        }
+        own.is_uncut = terms.is_uncut;
         Cow::Owned(own)
     }
 }
@@ -62,6 +75,7 @@ impl Context<'_> {
             topic: promises.topics_differ.then(|| promises.in_force.during(&name(), rows)),
             producers: promises.weakest(self.history, operations),
             harms: promises.risks.first.map(|_| self.harms(id, rows, since)).unwrap_or_default(),
+            is_uncut: false,
         }
     }
 

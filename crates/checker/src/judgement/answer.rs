@@ -183,7 +183,7 @@ fn in_force<'a>(
 ) -> (std::borrow::Cow<'a, Promises>, Option<Weakness>) {
     let promises = ctx.promises.under(record.terms);
     let acks = Weakness::of_acks(ctx.acks(record.writer).or(promises.config.acks));
-    (promises, acks)
+    (promises, acks.filter(|acks| !(record.terms.is_uncut && *acks == Weakness::LeaderAcks)))
 }
 
 /// The answer of a report that has its verdict; none without a ledger.

@@ -20,7 +20,7 @@
 //! all, time measurements are omitted. An imported history may lack processes, times or invocations, as in Jepsen's unit tests. A definite
 //! violation still beats unknown, because analyses use the order of rows.
 
-use crate::cold::Gather;
+use crate::cold::{Gather, Order};
 use crate::facts::Context;
 use crate::facts::counts::OkOps;
 use crate::facts::excuse::Need;
@@ -133,6 +133,7 @@ pub(crate) fn gate(
         ..CoverageCheck::default()
     };
     whole(history, around, &mut gate);
+    gate.notes.extend(calm_errors(survey));
     names(history, &mut gate);
     gate.notes.extend(
         around.first_opaque.filter(|_| kafka).map(|row| super::open::opaque_note(history, row)),
@@ -158,6 +159,19 @@ pub(crate) fn gate(
         least(history, survey, &mut gate);
     }
     gate
+}
+
+/// The errors that no fault explains, the most frequent first.
+fn calm_errors(survey: &Survey) -> Option<String> {
+    let mut all = Vec::from_iter(&survey.calm_errors);
+    all.order_by_key(|(_, count)| std::cmp::Reverse(**count));
+    let total = words::counted(survey.calm_errors.values().sum(), "operation", "operations");
+    let codes = Vec::from_iter(
+        all.into_iter().map(|(code, count)| format!("{} with {code}", words::count(*count))),
+    );
+    (!codes.is_empty()).then(|| {
+        format!("Outside faults, {total} ended in an error: {}.", words::list_some(&codes, 5))
+    })
 }
 
 /// Did clients do what the workload is about?

@@ -8,6 +8,7 @@ use crate::facts::executions::{self, Opinion, Unsearched};
 use crate::facts::promises::Promises;
 use crate::facts::questions::Question;
 use crate::facts::reach::Sorting;
+use crate::facts::terms::Terms;
 use crate::observations::{Message, Renumber, give_up, locked};
 use crate::options::Contract;
 use crate::par;
@@ -31,15 +32,18 @@ fn judge(
     let contract = |promises: &Promises| {
         Judge { promises, options: ctx.options }.rule_for(rule.entry, case.was_read)
     };
-    let promised = contract(ctx.promises);
     if ctx.options.contract == Contract::Jepsen {
-        return promised;
+        return contract(ctx.promises);
     }
+    // A setting alone excuses nothing: without an election, neither does a move that takes one.
+    let is_uncut = case.terms.is_uncut;
+    let promised = contract(&ctx.promises.under(Terms::default().uncut(is_uncut)));
+    let excuse = case.excuse.filter(|own| !(is_uncut && own.takes_election()));
     if promised.judgement != Violation {
-        let need = promised.need.and_then(|need| case.excuse.map_or(Some(need), |own| own.need));
+        let need = promised.need.and_then(|need| excuse.map_or(Some(need), |own| own.need));
         return Ruling { need, ..promised };
     }
-    if let Some(legal) = case.excuse.filter(|own| own.need.is_none()) {
+    if let Some(legal) = excuse.filter(|own| own.need.is_none()) {
         return legal.ruling();
     }
     let promises = ctx.promises.under(case.terms);
@@ -47,7 +51,7 @@ fn judge(
     if in_force.judgement != Violation {
         return in_force;
     }
-    if let Some(open) = case.excuse {
+    if let Some(open) = excuse {
         return open.ruling();
     }
     if case.spans_clocks {
@@ -56,8 +60,9 @@ fn judge(
     // Once a log is cut the specification demands nothing more of it, however long ago that was.
     let is_of_logs =
         || contract(&ctx.promises.under(ctx.promises.worst_faults())).judgement != Violation;
-    if let Some(Opinion::Explained { ruling, is_cut }) =
+    if let Some(Opinion::Explained { ruling, is_cut, takes_election }) =
         case.key.filter(|_| case.is_specified).and_then(opinion)
+        && !(is_uncut && takes_election)
         && !(is_cut && case.follows_cut && is_of_logs())
     {
         return ruling;

@@ -1,7 +1,9 @@
 //! What the one share group of Perjury's workload `share` received and acknowledged. Times are in nanoseconds.
 
 use super::{Op, Recorder, Recording};
-use perjury_history::{Kind, Process};
+use perjury_history::{Kind, MopRef, Process};
+use perjury_spec::share::{Acknowledged, Answer, Delivery, Limits, Reply};
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -12,10 +14,11 @@ const LATE: i64 = 1_000 * MS;
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
     pub(crate) partitions: BTreeMap<String, Partition>,
-    /// The duration of a lock, and the delivery limit.
-    pub(crate) limits: Option<(i64, u64)>,
+    pub(crate) limits: Option<Limits>,
     /// When each member began and ended its polls.
     pub(crate) polls: BTreeMap<u32, Vec<(i64, i64)>>,
+    /// The longest request timeout of a member.
+    pub(crate) timeout: Option<i64>,
 }
 
 #[derive(Debug, Default)]
@@ -28,56 +31,25 @@ pub(crate) struct Partition {
     pub(crate) polls: Vec<(usize, Vec<i64>)>,
 }
 
-/// One record in one poll.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Delivery {
-    pub(crate) row: usize,
-    pub(crate) member: u32,
-    /// The broker's delivery count.
-    pub(crate) count: u64,
-    /// The broker acquired it after this time. A client may hold a response for long, but has none before it exists, and none older than
-    /// its request timeout after a poll that found nothing.
-    pub(crate) not_before: i64,
-    /// That timeout.
-    pub(crate) timeout: i64,
-    pub(crate) answer: Option<Answer>,
-}
-
-/// A member's acknowledgement of a delivery.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Answer {
-    pub(crate) how: Acknowledged,
-    pub(crate) asked: usize,
-    pub(crate) ended: Option<usize>,
-    pub(crate) is_confirmed: bool,
-    /// Whether the client completed it with neither a confirmation nor an error.
-    pub(crate) is_unreported: bool,
-    /// Whether the broker took it within the member's session, even if it was not the member's to acknowledge.
-    pub(crate) is_in_session: bool,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Acknowledged {
-    Accept,
-    Release,
-    Reject,
-}
-
-impl Acknowledged {
-    pub(crate) fn done(self) -> &'static str {
-        match self {
-            Acknowledged::Accept => "accepted",
-            Acknowledged::Release => "released",
-            Acknowledged::Reject => "rejected",
-        }
+/// The past tense of an acknowledgement.
+pub(crate) fn done(how: Acknowledged) -> &'static str {
+    match how {
+        Acknowledged::Accept => "accepted",
+        Acknowledged::Release => "released",
+        Acknowledged::Reject => "rejected",
     }
 }
 
-impl Delivery {
-    /// Its acceptance or rejection, confirmed or not.
-    pub(crate) fn settling(&self) -> Option<Answer> {
-        self.answer.filter(|answer| answer.how != Acknowledged::Release)
-    }
+/// What bounds the time at which a member's records were acquired.
+#[derive(Default)]
+struct Bounds {
+    /// When each value was first sent.
+    sent: FxHashMap<i64, i64>,
+    /// When the last poll of each member began that found nothing. A client may hold a response for long, but has none that is older
+    /// than its request timeout after that.
+    emptied: BTreeMap<u32, i64>,
+    /// When the newest record was sent that a member has received from a partition. Its responses are in order.
+    newest: BTreeMap<(u32, String), i64>,
 }
 
 impl Recording<'_> {
@@ -102,20 +74,31 @@ impl Deliveries {
     /// Whether a commit of an acceptance or a rejection ended without confirming it.
     pub(crate) fn has_failed_acknowledgement(&self) -> bool {
         let all = self.partitions.values().flat_map(|one| one.records.values().flatten());
-        all.filter_map(Delivery::settling).any(|one| one.ended.is_some() && !one.is_confirmed)
+        all.filter_map(Delivery::settling)
+            .any(|one| one.ended.is_some() && one.reply != Reply::Confirmed)
     }
 
     pub(super) fn read(history: &Recording<'_>) -> Deliveries {
-        let (mut all, mut emptied) = (Deliveries::default(), BTreeMap::new());
+        let (mut all, mut bounds) = (Deliveries::default(), Bounds::default());
         if !history.has_deliveries() {
             return all;
+        }
+        for row in history.client_ops(|op| op == Op::Send, |kind| kind == Kind::Invoke) {
+            for mop in history.mops(row) {
+                if let MopRef::Send { value, .. } = mop
+                    && let Some((value, time)) =
+                        history.value(value).as_int().zip(history.time(row))
+                {
+                    bounds.sent.entry(value).or_insert(time);
+                }
+            }
         }
         for row in history.rows_of_ops(Op::is_of_share_group) {
             let Some(Process::Client(member)) = history.process(row) else { continue };
             match (history.op(row), history.kind(row)) {
                 (Op::ShareAcknowledge, Kind::Invoke) => all.acknowledge(history, row, member),
                 (Op::ShareFetch, Kind::Ok | Kind::Info) => {
-                    all.fetch(history, row, member, emptied.entry(member).or_insert(0))
+                    all.fetch(history, row, member, &mut bounds)
                 }
                 (Op::ShareState, Kind::Ok) => all.state(history, row),
                 _ => {}
@@ -124,11 +107,12 @@ impl Deliveries {
         all
     }
 
-    /// `emptied` is when the member's last poll began that found nothing.
-    fn fetch(&mut self, history: &Recording<'_>, row: usize, member: u32, emptied: &mut i64) {
+    fn fetch(&mut self, history: &Recording<'_>, row: usize, member: u32, bounds: &mut Bounds) {
+        let (emptied, received) =
+            (bounds.emptied.entry(member).or_insert(0), history.time(row).unwrap_or(0));
         let began = history.pair(row).and_then(|invoked| history.time(invoked)).unwrap_or(0);
         let polls = self.polls.entry(member).or_default();
-        polls.push((began, history.time(row).unwrap_or(0)));
+        polls.push((began, received));
         let timeout = field(history, row, "request_timeout_ms")
             .as_i64()
             .unwrap_or(i64::MAX)
@@ -138,6 +122,15 @@ impl Deliveries {
             *emptied = began;
         }
         for (key, records) in by_key(history, row) {
+            self.timeout = self.timeout.max(Some(timeout));
+            let newest = bounds.newest.entry((member, key.clone())).or_insert(0);
+            let sent = records
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|record| bounds.sent.get(&record[1].as_i64()?));
+            *newest = sent.copied().fold(*newest, i64::max);
+            let not_before = not_before.max(*newest);
             let partition = self.partitions.entry(key.clone()).or_default();
             let offsets = Vec::from_iter(
                 records.as_array().into_iter().flatten().filter_map(|record| record[0].as_i64()),
@@ -146,6 +139,7 @@ impl Deliveries {
                 let count = field(history, row, "deliveries")[key][at].as_u64().unwrap_or(0);
                 partition.records.entry(*offset).or_default().push(Delivery {
                     row,
+                    received,
                     member,
                     count,
                     not_before,
@@ -171,6 +165,13 @@ impl Deliveries {
             let is_confirmed = answered.and_then(|row| history.json(row)?.get(key)).is_some();
             let unreported = answered.and_then(|row| field(history, row, "unreported").as_array());
             let is_unreported = unreported.is_some_and(|all| all.iter().any(|one| one == key));
+            let reply = match () {
+                () if is_confirmed => Reply::Confirmed,
+                () if is_unreported => Reply::Unreported,
+                () if is_one_refused => Reply::Refused,
+                () => Reply::Unknown,
+            };
+            let ended = ended.map(|row| (row, history.time(row).unwrap_or(0)));
             for (name, how) in [
                 ("accept", Acknowledged::Accept),
                 ("release", Acknowledged::Release),
@@ -183,14 +184,7 @@ impl Deliveries {
                         .get_mut(&offset)
                         .and_then(|all| all.iter_mut().rfind(|one| one.member == member))
                     {
-                        own.answer = Some(Answer {
-                            how,
-                            asked,
-                            ended,
-                            is_confirmed,
-                            is_unreported,
-                            is_in_session: is_confirmed || is_one_refused,
-                        });
+                        own.answer = Some(Answer { how, asked, ended, reply });
                     }
                 }
             }
@@ -199,7 +193,9 @@ impl Deliveries {
 
     fn state(&mut self, history: &Recording<'_>, row: usize) {
         let lock = field(history, row, "lock_ms").as_i64().map(|ms| ms.saturating_mul(MS));
-        self.limits = lock.zip(field(history, row, "delivery_limit").as_u64());
+        self.limits = lock
+            .zip(field(history, row, "delivery_limit").as_u64())
+            .map(|(lock, deliveries)| Limits { lock, deliveries });
         for (key, start) in by_key(history, row) {
             let starts = &mut self.partitions.entry(key.clone()).or_default().starts;
             let higher =

@@ -1,7 +1,9 @@
 //! The failures of brokers themselves: processes that ended unasked, and stack traces in their logs.
 
 use super::Fault;
+use super::Recording;
 use perjury_history::note::{ClusterNote, Exit, Observation};
+use perjury_history::recovery::Recovery;
 use perjury_history::{FaultType, Maintenance};
 use std::collections::BTreeMap;
 
@@ -39,6 +41,13 @@ pub(crate) struct Failures {
     pub(super) is_running: bool,
     /// By node, the last fault that ended its process.
     ended_by: BTreeMap<i32, u64>,
+}
+
+impl Recording<'_> {
+    /// Whether its clients tried to show that they work again after the last fault.
+    pub(crate) fn shows_recovery(&self) -> bool {
+        self.other_rows().filter_map(|row| Recovery::at(self, row)).any(|one| !one.is_blocked)
+    }
 }
 
 impl Failures {

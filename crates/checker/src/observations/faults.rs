@@ -8,6 +8,7 @@ use super::{Op, Recording, is_client, topic_of, writes_count};
 use perjury_history::note::{
     FaultNote, FaultPhase, FinalReads, Observation, RunNote, RunPhase, Setting,
 };
+use perjury_history::recovery::Recovery;
 use perjury_history::{FaultDomain, FaultType};
 use perjury_history::{Kind, MopRef, Note, OpError, Process, Scalar};
 use perjury_report::watched::{ELECTION, OUTAGE};
@@ -53,10 +54,14 @@ pub(crate) struct Fault {
 impl Fault {
     /// Whether it kept requests of this API from the brokers, and delivered them when it was healed.
     pub(crate) fn delayed(&self, history: &Recording<'_>, api: &str) -> bool {
-        let named = history.extra(self.row).and_then(|extra| extra.ext.get("api")?.as_str());
         self.witnessed
             && matches!(self.f.parse(), Ok(FaultType::LateRequest | FaultType::HoldRequest))
-            && named.is_some_and(|named| named.eq_ignore_ascii_case(api))
+            && self.api(history).is_some_and(|named| named.eq_ignore_ascii_case(api))
+    }
+
+    /// The API whose requests it hit, if it names one.
+    pub(crate) fn api<'h>(&self, history: &'h Recording<'_>) -> Option<&'h str> {
+        history.extra(self.row)?.ext.get("api")?.as_str()
     }
 
     /// Whether its nodes may have been unable to copy records meanwhile.
@@ -95,7 +100,10 @@ impl Fault {
         }
         let is_injected = note.phase == FaultPhase::Injected;
         if is_injected || note.phase == FaultPhase::Inject {
-            let led = leading.values().any(|node| self.nodes.contains(node));
+            // Every broker leads partitions of Kafka's internal topics, which hold no record of a workload.
+            let led = leading
+                .iter()
+                .any(|(key, node)| self.nodes.contains(node) && !key.starts_with("__"));
             let aimed = matches!(self.target.as_deref(), Some("leader" | "all"));
             self.hit_leader |= aimed || led;
         }
@@ -250,6 +258,8 @@ pub(crate) struct FaultTimeline {
     pub(crate) nodes: Nodes,
     /// The crashes of brokers, and the exceptions that they logged.
     pub(crate) failures: Failures,
+    /// What the recorder saw once all faults were healed, with its rows.
+    pub(crate) recoveries: Vec<(usize, Recovery)>,
     /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
     deleted: BTreeMap<String, Option<usize>>,
     /// Before this row clients only prepared topics and groups.
@@ -308,7 +318,7 @@ impl FaultTimeline {
                     all.other_fault(i, (history.op(i), history.spelling(i)), time, value);
                 }
                 None if is_client(history, i) => all.altered(i, history.op(i), outcome, value),
-                None => {}
+                None => all.recoveries.extend(Recovery::at(history, i).map(|one| (i, one))),
             }
         }
         all.nodes.finish();
@@ -497,7 +507,14 @@ impl FaultTimeline {
                 self.failures.is_running = false;
             }
             RunNote::FinalReads(FinalReads::Begin) => {
-                self.final_read = Some(FinalRead { begin: i, ..FinalRead::default() });
+                // A watch reads again and again. What an earlier read found to be gone stays so, even if this one fails.
+                let earlier =
+                    self.final_read.replace(FinalRead { begin: i, ..FinalRead::default() });
+                self.beginnings.extend(
+                    earlier
+                        .filter(|read| read.beginnings.values().any(|start| *start > 0))
+                        .map(|read| (read.end, read.beginnings)),
+                );
             }
             RunNote::FinalReads(FinalReads::End {
                 completed,

@@ -35,7 +35,7 @@ pub(crate) use bearing::{Bearing, ByExtra};
 pub(crate) use clients::{Levels, Settings, configuration};
 pub(crate) use clocks::Clocks;
 pub(crate) use commits::{Commits, Range};
-pub(crate) use deliveries::{Acknowledged, Delivery};
+pub(crate) use deliveries::done;
 pub(crate) use errors::{
     ends_producer, has_failed, leaves_open, says_batch_expired, says_transaction_ended,
 };

@@ -74,6 +74,13 @@ impl Replicas {
         self.terms[..self.earliest.partition_point(|earliest| *earliest <= time)].last()
     }
 
+    /// The terms from the one at this time to the one at that.
+    pub(crate) fn terms_between(&self, from: i64, to: i64) -> &[Term] {
+        let [from, to] =
+            [from, to].map(|time| self.earliest.partition_point(|earliest| *earliest <= time));
+        &self.terms[from.saturating_sub(1).min(to)..to]
+    }
+
     /// The index in [`Replicas::terms`] of the term whose leader assigned this offset, as of this time.
     pub(crate) fn term_of(&self, offset: i64, time: i64) -> Option<usize> {
         let gave = |t: &Term| t.time <= time && t.start.is_some_and(|start| start <= offset);

@@ -30,6 +30,7 @@ pub(crate) struct Case<'a> {
     until: usize,
     excuse: Option<Excuse>,
     was_read: bool,
+    needs_election: bool,
     weight: i64,
     count: u64,
 }
@@ -46,6 +47,7 @@ impl<'a> Case<'a> {
             until: 0,
             excuse: None,
             was_read: false,
+            needs_election: false,
             weight: 0,
             count: 1,
         }
@@ -88,6 +90,11 @@ impl<'a> Case<'a> {
     /// A record that somebody has read must stay, whatever its acknowledgement promised.
     pub(super) fn was_read(self, was_read: bool) -> Self {
         Case { was_read, ..self }
+    }
+
+    /// Whatever the settings are, only an election can have taken the record at its offset.
+    pub(super) fn needs_election(self, needs_election: bool) -> Self {
+        Case { needs_election, ..self }
     }
 
     /// The lightest cases make the best examples, and then the earliest.
@@ -139,7 +146,9 @@ impl Grounds {
         Grounds {
             key,
             excuse: case.excuse,
-            terms: ctx.terms(key, case.rows, rows, rule.faults_since),
+            terms: ctx.terms(key, case.rows, rows, rule.faults_since).uncut(
+                case.needs_election && key.is_some_and(|id| ctx.is_uncut(id, case.offset, rows)),
+            ),
             was_read: case.was_read && case.excuse.is_none(),
             spans_clocks,
             is_specified,

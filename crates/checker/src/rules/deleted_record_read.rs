@@ -77,7 +77,7 @@ fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             continue;
         };
         if beginning < below {
-            let is_former = || ctx.around.may_have_moved(ctx.history, deletion, ends.row);
+            let is_former = || ctx.may_be_deposed(&ends.key, deletion, ends.row);
             let excuse =
                 undone(ctx, deletion, ends.row).or_else(|| former_leader().filter(|_| is_former()));
             tally.add(

@@ -19,6 +19,7 @@ pub(super) fn found<'c>(
         tally.add(
             Case::new(ctx.at(passed.poll, passed.key), &[passed.proof, passed.poll])
                 .offset(offset)
+                .needs_election(true)
                 .about(About::Record(passed.slot))
                 .since(ctx.index.key(passed.key).first_sent_at(passed.slot)),
             passed,

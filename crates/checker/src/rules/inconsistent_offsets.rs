@@ -85,6 +85,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 .offset(at)
                 .since(sent(ctx.index.key(id), slots))
                 .until(shown(ctx.index.key(id), slots))
+                .needs_election(true)
                 .excuse(excuse),
             Details { key: id, index, slots: slots.to_vec() },
         );

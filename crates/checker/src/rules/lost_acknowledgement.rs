@@ -10,8 +10,8 @@ use super::{
 };
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
-use crate::observations::Delivery;
 use perjury_report::catalogue::share;
+use perjury_spec::share::{Delivery, Record, Reply};
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::LOST_ACKNOWLEDGEMENT,
@@ -30,9 +30,12 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
-    for Shared { key, offset, deliveries, .. } in sharing::records(ctx) {
+    for Shared { key, offset, record: Record { deliveries, .. }, .. } in sharing::records(ctx) {
         let unreported = |one: &Delivery| {
-            Some((one.row, one.settling().filter(|answer| answer.is_unreported)?.ended?))
+            Some((
+                one.row,
+                one.settling().filter(|answer| answer.reply == Reply::Unreported)?.ended?.0,
+            ))
         };
         if let Some((first, ended)) = deliveries.iter().find_map(unreported)
             && let Some(again) = deliveries.iter().find(|one| one.row > ended)

@@ -57,6 +57,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let case = Case::new(ctx.at(one.writer, one.id), &rows)
             .offset(one.offset)
             .about(About::Record(one.slot));
+        let case = case.needs_election(ctx.was_replicated(one.writer, one.was_read));
         tally.add(case.until(None).was_read(one.was_read).excuse(excuse), one);
     };
     for &(id, slot, reached, excuse) in ctx.lost_tails() {

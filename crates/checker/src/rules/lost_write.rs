@@ -54,6 +54,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 .offset(offset)
                 .about(About::Record(case.slot))
                 .until(case.missed)
+                .needs_election(true)
                 .excuse(excuse(ctx, case.writer)),
             case,
         );

@@ -23,6 +23,7 @@ mod duplicate_sequence;
 mod durations;
 mod early_read;
 mod exactly_once_violation;
+mod excess_delivery;
 mod g1a;
 mod gaps;
 mod hanging_transaction;
@@ -62,6 +63,7 @@ mod skipped_record;
 mod slow_election;
 mod stale_read;
 mod starved_partition;
+mod stuck;
 mod stuck_broker;
 mod stuck_client;
 mod torn_transaction;
@@ -149,6 +151,11 @@ pub(crate) static RULES: &[Rule] = &[
     broker_crash::RULE,
     stuck_broker::RULE,
     broker_exception::RULE,
+    stuck::PRODUCER,
+    stuck::CONSUMER,
+    stuck::GROUP,
+    stuck::REPLICA,
+    excess_delivery::RULE,
 ];
 
 /// The promises that the rule of this anomaly names; none if it is not one of Kafka's. It is public for Perjury's scorecards alone, and

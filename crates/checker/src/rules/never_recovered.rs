@@ -1,5 +1,6 @@
 //! # What it is
-//! After all faults were healed, no send succeeded for longer than the budget `recovery_ms`, or else than 30 s.
+//! After all faults were healed, no send succeeded for longer than the budget `recovery_ms`. Without one the limit is 30 s, unless
+//! the history shows its recovery (see `stuck`).
 //!
 //! # How it is found
 //! From the sends that were invoked after the last heal. If none succeeded, there must have been ten.
@@ -29,7 +30,10 @@ pub(super) const RULE: Rule = Rule {
 const TRIES_MIN: u64 = 10;
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let Some(healed) = ctx.around.all_healed() else { return Cases::default() };
+    let is_asked = ctx.promises.budgets.recovery_ms.is_some() || ctx.around.recoveries.is_empty();
+    let Some(healed) = ctx.around.all_healed().filter(|_| is_asked) else {
+        return Cases::default();
+    };
     let (progress, mut tally) = (ctx.progress, Tally::new(ctx, RULE));
     let until = progress.first_ok.or(progress.last_try.filter(|_| progress.tries >= TRIES_MIN));
     let took = until.map_or(0, |until| ctx.around.between(healed, until));

@@ -19,7 +19,7 @@ use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, Sign, Slot};
-use crate::observations::{topic_of, unplaced_keys};
+use crate::observations::{Op, Recorder, peeked, topic_of, unplaced_keys};
 use crate::report::Example;
 use perjury_history::Claim;
 use perjury_history::{KeyId, Scalar};
@@ -34,7 +34,9 @@ pub(super) const RULE: Rule = Rule {
     clock: Clock::None,
     faults_since: Since::FirstUse,
     scope: Scope::Window,
-    confirmation: Confirmation::Specification,
+    confirmation: Confirmation::SpecificationIf(|ctx, case| {
+        case.rows.iter().all(|row| ctx.history.op(*row) != Op::ShareFetch)
+    }),
     damage: Damage::Exposed,
     provers: &[Prover::Failover],
     is_exercised: |_| true,
@@ -166,11 +168,55 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let key = ctx.index.key(id);
         key.first_and_last(slot).map(|(first, _)| (id, key.offset_at(first)))
     };
-    tally.told_together(move |all| {
-        let seen = Observations::collect(ctx, all.iter().filter_map(|case| place(*case)));
-        all.into_iter()
-            .map(|case| example(ctx, &seen, case, place(case).map(|(_, offset)| offset)))
-            .collect()
+    tally
+        .told_together(move |all| {
+            let seen = Observations::collect(ctx, all.iter().filter_map(|case| place(*case)));
+            all.into_iter()
+                .map(|case| example(ctx, &seen, case, place(case).map(|(_, offset)| offset)))
+                .collect()
+        })
+        .and(of_share_group(ctx))
+}
+
+/// What a share group received where the log has nothing. Another record at that offset would be a case of `inconsistent-offsets`.
+fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let (mut tally, mut seen) = (Tally::new(ctx, RULE), BTreeSet::new());
+    let polls = ctx.observed().peeks.iter().filter(|row| {
+        ctx.history.op(**row) == Op::ShareFetch && ctx.history.recorder == Recorder::Perjury
+    });
+    for (row, (name, offset, value)) in
+        polls.flat_map(|row| peeked(ctx.history, *row).map(|record| (*row, record)))
+    {
+        let Some((id, key)) = ctx.key_named(name).map(|id| (id, ctx.index.key(id))) else {
+            continue;
+        };
+        let slot = ctx.history.value_id(&value).and_then(|value| key.slot_of(value));
+        let read = ctx.around.final_read.as_ref().filter(|read| read.completed && row < read.begin);
+        let is_beyond_end =
+            read.and_then(|read| read.targets.get(name)).is_some_and(|end| offset >= *end);
+        let is_unsent = slot.and_then(|slot| sender(key, slot)).is_none();
+        if key.slot_at_offset(offset).is_none()
+            && (is_unsent || is_beyond_end)
+            && seen.insert((id, offset))
+        {
+            tally.add(
+                Case::new(ctx.at(row, id), &[row]).offset(Some(offset)).since(None).until(None),
+                (row, name, offset, value, is_unsent),
+            );
+        }
+    }
+    tally.told(|(row, name, offset, value, is_unsent)| {
+        let (poll, shown) = (crate::words::capital(&ctx.op(row)), crate::words::value(&value));
+        let but = if is_unsent { "nobody sent it there" } else { "the log ends before that" };
+        Example {
+            value: Some(value),
+            ..ctx.note(
+                Some(name),
+                Some(offset),
+                [row],
+                format!("{poll} returned value {shown} at offset {offset} of {name}, but {but}."),
+            )
+        }
     })
 }
 

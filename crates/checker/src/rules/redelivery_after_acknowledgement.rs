@@ -6,7 +6,7 @@
 //! be of one group, and that member's acknowledgement is confirmed too: it may have printed late a record whose lock it had lost.
 //!
 //! A recorded run shows more, and so demands more: a broker confirms any acknowledgement below the group's start offset. The record must
-//! have been acquired after the confirmation, by the time or by its delivery count.
+//! have been acquired after the confirmation, by the time or by its delivery count (`perjury_spec::share`).
 
 use super::{
     Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
@@ -16,9 +16,9 @@ use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
 use crate::facts::sharing;
 use crate::facts::suspicions::outside::late_delivery;
-use crate::observations::Delivery;
 use perjury_history::Claim;
 use perjury_history::printed::{Remark, Shared};
+use perjury_spec::share::Breach;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 pub(super) const RULE: Rule = Rule {
@@ -52,31 +52,15 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 }
 
 fn recorded<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let limit = ctx.history.deliveries.limits.map_or(0, |(_, limit)| limit);
     let mut tally = Tally::new(ctx, RULE);
-    for sharing::Shared { key, offset, deliveries, .. } in sharing::records(ctx) {
-        let confirmation =
-            |one: &Delivery| one.settling().filter(|answer| answer.is_confirmed)?.ended;
-        let Some((confirmed, first)) =
-            deliveries.iter().filter_map(|one| Some((confirmation(one)?, one.row))).min()
-        else {
-            continue;
-        };
-        let settlers = deliveries
-            .iter()
-            .filter(|one| one.settling().is_some_and(|answer| answer.asked < confirmed));
-        let settled = settlers.map(|one| one.count).max().unwrap_or(0);
-        // Such a record may have been given up before anybody settled it.
-        let is_at_limit = deliveries.iter().any(|one| one.count >= limit);
-        for again in deliveries.iter().filter(|one| one.row > confirmed) {
-            let is_new = again.count > settled && !is_at_limit
-                || ctx.history.time(confirmed).is_some_and(|time| time < again.not_before);
-            // A leader that has been replaced may still deliver, but cannot store an acknowledgement.
-            let is_proved = is_new && again.answer.is_some_and(|answer| answer.is_confirmed);
-            let rows = [first, confirmed, again.row];
-            let case = Case::new(ctx.at_named(again.row, key), &rows).offset(Some(offset));
-            tally.add(case.excuse((!is_proved).then(late_delivery)), (key, offset, rows));
-        }
+    for (sharing::Shared { key, offset, .. }, breach, excuse) in sharing::breaches(ctx) {
+        let Breach::Redelivered(first, again) = breach else { continue };
+        let Some((confirmed, _)) = first.answer.and_then(|answer| answer.ended) else { continue };
+        let rows = [first.row, confirmed, again.row];
+        tally.add(
+            Case::new(ctx.at_named(again.row, key), &rows).offset(Some(offset)).excuse(excuse),
+            (key, offset, rows),
+        );
     }
     tally.told(move |(key, offset, rows @ [_, confirmed, again])| {
         let text = format!("The broker confirmed {} of offset {offset} of {key}, and {} received that record again.", ctx.op(confirmed), ctx.op(again));

@@ -7,8 +7,8 @@
 //! topic-partition for which its group had a committed offset or, if consumers start at the beginning, one that is new to it. It starves
 //! from then, or from the acknowledgement of the next record if that is later, until the last ok poll that did not return that record.
 //! Members of a group share one position. Time does not count while no polling member owned the topic-partition, or while the application
-//! had paused it. A case is listed above the declared budget (`delivery_ms`), or else above 60 s. No case is sound for `read_committed`
-//! consumers, which may wait for an open transaction, or for a member that does not record its rebalances.
+//! had paused it. A case is listed above the declared budget (`delivery_ms`), or else above 60 s unless the history shows its
+//! recovery (see `stuck`). No case is sound for `read_committed` consumers, which may wait for an open transaction, or for a member that does not record its rebalances.
 //!
 //! A consumer with an unknown position may have started at the end of the log. From its first poll, it has as long to find the end as it
 //! may starve; anything sent later is past its position. A topic-partition also starves if it was revoked from a member that keeps polling
@@ -449,7 +449,8 @@ pub(crate) fn delivery_limit(budget_ms: Option<u64>) -> i64 {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let limit = delivery_limit(ctx.promises.budgets.delivery_ms);
-    if ctx.around.end.is_none_or(|end| end <= limit) {
+    let is_asked = ctx.promises.budgets.delivery_ms.is_some() || ctx.around.recoveries.is_empty();
+    if !is_asked || ctx.around.end.is_none_or(|end| end <= limit) {
         return Cases::default();
     }
     let tally = Tally::new(ctx, RULE);

@@ -20,6 +20,7 @@ use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::excuse::Need;
+use crate::facts::index::Slot;
 use crate::observations::{Ends, HIGH_WATERMARK, TimeLookup, time_lookups};
 use crate::points::{Points, by_name};
 use crate::report::Example;
@@ -124,6 +125,14 @@ fn times(ctx: &Context<'_>, answers: &[Answer]) -> Times {
     all
 }
 
+/// The record at an offset. Where a weak acknowledgement named it first, that is the one which consumers received.
+fn read_at(ctx: &Context<'_>, key: KeyId, offset: i64) -> Option<Slot> {
+    let table = ctx.index.key(key);
+    let picked = table.slot_at_offset(offset)?;
+    let all = table.values_at(table.index_from(offset));
+    Some(all.into_iter().find(|slot| table.first_read(*slot).is_some()).unwrap_or(picked))
+}
+
 /// The first record that the response skipped.
 fn passed(
     ctx: &Context<'_>,
@@ -134,8 +143,7 @@ fn passed(
     let table = ctx.index.key(key);
     let wrong = |&(offset, ts): &(i64, i64)| {
         // If a value was written more than once, it is unknown when this copy appeared.
-        let slot =
-            table.slot_at_offset(offset).filter(|slot| !ctx.was_written_again(table, *slot))?;
+        let slot = read_at(ctx, key, offset).filter(|slot| !ctx.was_written_again(table, *slot))?;
         // All that is below an offset which a broker names is visible to that client.
         let is_visible = ctx.was_visible(table, slot, invoked)
             || (answer.offset.is_some() && ctx.was_there(table, slot));
@@ -143,8 +151,7 @@ fn passed(
             return None;
         }
         let since = table.sent_at(slot).or_else(|| table.first_read(slot))?;
-        let is_behind =
-            answer.offset.is_none() && ctx.around.may_have_moved(ctx.history, since, row);
+        let is_behind = answer.offset.is_none() && ctx.may_be_deposed(&ctx.key(key), since, row);
         Some((Evidence::Record(offset, ts), is_behind.then(|| Excuse::unspecified(FORMER))))
     };
     let below = records.get(&key)?.all().below(OFFSET, answer.offset.unwrap_or(i64::MAX));
@@ -180,7 +187,7 @@ fn beyond(ctx: &Context<'_>, answer: &Answer) -> Option<(Evidence, Option<Excuse
     let reported = ctx.observed().ends.iter().find(is_later).and_then(|ends| {
         let end = ends.figures[0].filter(|_| !table.producers.has_transactions);
         let end = ends.figures[HIGH_WATERMARK].or(end).filter(|end| *end <= offset)?;
-        let has_moved = ctx.around.may_have_moved(ctx.history, answer.row, ends.row);
+        let has_moved = ctx.may_be_deposed(&name, answer.row, ends.row);
         (!has_moved).then_some((Evidence::End(end, Some(ends.row)), None))
     });
     reported.or_else(|| {
@@ -232,14 +239,14 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 fn proof(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Option<usize> {
     let table = ctx.index.key(answer.key);
     match evidence {
-        Evidence::Record(at, _) => table.first_read(table.slot_at_offset(at)?),
+        Evidence::Record(at, _) => table.first_read(read_at(ctx, answer.key, at)?),
         Evidence::Deleted(row) | Evidence::Unsent(row) => Some(row),
         Evidence::End(_, row) => row,
     }
 }
 
 fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
-    let (key, table) = (ctx.key(answer.key), ctx.index.key(answer.key));
+    let key = ctx.key(answer.key);
     let mut reply = answer.offset.map_or_else(|| "no record".into(), |at| format!("offset {at}"));
     let mut offset = answer.offset;
     let but = match evidence {
@@ -274,7 +281,7 @@ fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
     let mut rows: Vec<usize> =
         proof(ctx, answer, evidence).into_iter().chain([answer.row]).collect();
     rows.sort_unstable();
-    let mut example = match offset.and_then(|offset| table.slot_at_offset(offset)) {
+    let mut example = match offset.and_then(|offset| read_at(ctx, answer.key, offset)) {
         Some(slot) => ctx.example(answer.key, slot, offset, rows, text),
         None => ctx.note(Some(&key), offset, rows, text),
     };

@@ -36,7 +36,8 @@ const USUAL: [&dyn Answerable; 13] = [
 ];
 
 /// All other questions.
-const FURTHER: [&dyn Answerable; 4] = [
+const FURTHER: [&dyn Answerable; 5] = [
+    &crate::facts::sharing::ACCOUNT,
     &dependencies::TRIM,
     &dependencies::EXCERPT,
     &dependencies::EVIDENCE,

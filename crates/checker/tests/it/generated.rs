@@ -171,6 +171,15 @@ fn a_wrong_answer_is_convicted_only_if_no_execution_gives_it_and_then_nearly_alw
                 if report.violations().any(|(name, _)| name == "lost-last-value") => {}
             // The generator's trace lets a former leader answer at any time after a fault. The history shows when there was one.
             (Decision::Legal(moves), _) if moves.contains(&&FORMER_LEADER) => {}
+            // The specification demands no more of a log after an unclean election, and lets a control record take the offset of what a
+            // leader lost. But in Kafka no election leaves a hole.
+            (Decision::Legal(moves), _)
+                if [&moves::UNCLEAN_ELECTION, &moves::LEADER_LOST]
+                    .iter()
+                    .any(|one| moves.contains(one))
+                    && report
+                        .violations()
+                        .all(|(_, one)| one.rule.contains("stayed at their offsets")) => {}
             (Decision::Legal(_), Verdict::Invalid) => accused.add(&what, seed, &text, &report),
             _ => {}
         }

@@ -30,6 +30,7 @@ mod memory;
 mod pins;
 mod private;
 mod real;
+mod recovery;
 mod releases;
 mod schedule;
 mod secured;

@@ -119,3 +119,31 @@ fn a_share_group_keeps_its_promises_under_a_kill() {
         assert!(matches!(convicted, [(1..), (1..), _, PLACES]), "{convicted:?}");
     });
 }
+
+/// Apache Kafka 4.2.0 under the faults of an audit, which follow one another without a pause.
+#[test]
+fn faults_excuse_few_of_the_records_that_are_withheld_from_a_group() {
+    let packed = include_bytes!("../recordings/acknowledgement-dropped.jsonl.gz");
+    let history = std::io::read_to_string(flate2::read::GzDecoder::new(&packed[..])).unwrap();
+    let (header, rows) = history.split_once('\n').unwrap();
+    let mut rows: Vec<Value> = rows.lines().map(|line| line.parse().unwrap()).collect();
+    for row in rows.iter_mut().filter(|row| row["deliveries"].is_object()) {
+        for (key, records) in row["value"].as_object().unwrap().clone() {
+            let is_kept = |(at, _): &(usize, &Value)| records[*at][0].as_i64().unwrap() % 2 == 0;
+            for field in ["value", "deliveries"] {
+                let all = row[field][&key].as_array().unwrap().iter().enumerate();
+                row[field][&key] = all.filter(is_kept).map(|(_, one)| one.clone()).collect();
+            }
+        }
+    }
+    let report = judged(header, rows);
+    let withheld = &report.anomalies["undelivered-record"];
+    // A record between two polls may have been alone in all the fetches that a fault dropped.
+    assert!(
+        withheld.count > 1_400 && withheld.violations * 100 >= withheld.count * 94,
+        "{} of {}",
+        withheld.violations,
+        withheld.count
+    );
+    assert!(report.notes[0].contains("could not be judged"), "{}", report.notes[0]);
+}

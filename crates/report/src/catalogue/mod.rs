@@ -19,6 +19,7 @@ pub mod log;
 pub mod models;
 pub mod order;
 pub mod published;
+pub mod recovery;
 mod selection;
 pub mod share;
 pub mod transactions;
@@ -75,7 +76,7 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 58] = [
+const RANKED: [&Entry; 63] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
@@ -109,6 +110,7 @@ const RANKED: [&Entry; 58] = [
     &share::UNDELIVERED_RECORD,
     &files::REDELIVERY_AFTER_ACKNOWLEDGEMENT,
     &share::DOUBLE_ACQUISITION,
+    &share::EXCESS_DELIVERY,
     &share::LOST_ACKNOWLEDGEMENT,
     &groups::MISPLACED_COMMIT,
     &groups::UNASSIGNED_READ,
@@ -127,6 +129,10 @@ const RANKED: [&Entry; 58] = [
     &brokers::STUCK_BROKER,
     &durability::UNSEEN,
     &transactions::HANGING_TRANSACTION,
+    &recovery::STUCK_PRODUCER,
+    &recovery::STUCK_CONSUMER,
+    &recovery::STUCK_GROUP,
+    &recovery::STUCK_REPLICA,
     &availability::NEVER_RECOVERED,
     &availability::STUCK_CLIENT,
     &availability::STARVED_PARTITION,

@@ -13,8 +13,8 @@ pub const UNDELIVERED_RECORD: Entry = Entry {
     clause: Clause::ShareDelivery,
     meaning: "The start offset of a share group is beyond a record that no member accepted or rejected, and that is below its delivery limit.",
     impact: "The record is in the log, but its work is never done.",
-    how: "Perjury follows every delivery and acknowledgement, and asks for the group's start offsets twice a second. It allows for deliveries \
-          that no member saw, since these count towards the limit too.",
+    how: "Perjury follows every delivery and acknowledgement, and asks for the group's start offsets twice a second. It allows for as many \
+          unseen deliveries as the faults and the departures of members can have cost the record, and for retention.",
     causes: &[
         "share state that was restored wrongly after a failover",
         "a client that reports records as gaps, or drops them",
@@ -33,13 +33,32 @@ pub const DOUBLE_ACQUISITION: Entry = Entry {
     clause: Clause::ShareDelivery,
     meaning: "A member of a share group received a record that was locked for another.",
     impact: "Two workers do the same work at the same time.",
-    how: "Perjury looks for two deliveries within one lock duration of the send, with no acknowledgement between them. Near a fault or an \
-          election nothing is promised, since locks are not stored.",
+    how: "Perjury looks for two deliveries within one lock duration of the earliest time at which they can have been acquired, with no \
+          acknowledgement between them. A new leader or a lost connection ends a lock early.",
     causes: &[
         "two fetches that acquire a record at once",
         "a session that is released while its member lives",
     ],
     advice: "Look in the leader's log for the end of the first member's share session.",
+    legal_if: "",
+    source: SOURCE,
+};
+
+/// A record that is delivered too often.
+pub const EXCESS_DELIVERY: Entry = Entry {
+    name: "excess-delivery",
+    counted: ("record delivered beyond its limit", "records delivered beyond their limit"),
+    title: "a share group delivered a record beyond its limit",
+    origin: Origin::Perjury,
+    clause: Clause::ShareDelivery,
+    meaning: "A share group delivered a record again that had used up group.share.delivery.count.limit.",
+    impact: "A record that no worker can process comes back for ever.",
+    how: "Perjury compares the limit with the broker's delivery count, and with the number of releases that the broker confirmed.",
+    causes: &[
+        "a delivery count that is not raised, or not stored",
+        "a release that does not check the limit",
+    ],
+    advice: "Compare the delivery counts of the record with the changes of its leader.",
     legal_if: "",
     source: SOURCE,
 };

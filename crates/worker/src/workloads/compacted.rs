@@ -107,9 +107,7 @@ async fn run_transactions(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), Se
         written.extend((is_committed && deleted.is_none()).then_some(value));
         end = if is_committed { End::Abort } else { End::Commit };
     }
-    // A transaction that an earlier process left open would hold the final reads back.
-    session.init_transactions().await?;
-    session.close().await;
+    shared.survivors.keep(session, stream);
     Ok(())
 }
 
@@ -158,7 +156,7 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
             }
         }
     }
-    session.close().await;
+    shared.survivors.keep(session, stream);
     Ok(())
 }
 

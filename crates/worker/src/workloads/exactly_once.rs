@@ -11,8 +11,10 @@ use super::stream::{Planned, Stream};
 use super::{Description, threads, transactional};
 use crate::pacing::Pacer;
 use crate::plan::{TopicSettings, WorkerPlan};
+use crate::recovery::GroupMember;
 use crate::session::{Session, SessionError, Shared};
 use crate::transaction_ops::{Consumed, End, Ended, Request, Step};
+use async_trait::async_trait;
 use perjury_history::{F, Kind, Payload, Scalar};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -119,7 +121,7 @@ async fn feed(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), SessionError> 
             Planned::Assign(_) | Planned::Crash => session.crash().await?,
         }
     }
-    session.close().await;
+    shared.survivors.keep(session, stream.ops);
     Ok(())
 }
 
@@ -158,14 +160,37 @@ async fn process(
     while turn.is_due(&shared, processor.stream.ops.gap()).await {
         processor.step().await?;
     }
-    processor.session.close().await;
+    shared.survivors.keep_member(async { Ok(Box::new(processor) as Box<dyn GroupMember>) });
     Ok(())
+}
+
+#[async_trait]
+impl GroupMember for Processor {
+    async fn prepare(&mut self) -> Result<(), SessionError> {
+        self.session.take_id_over().await.map(drop)
+    }
+
+    async fn advance(&mut self) -> Result<(), SessionError> {
+        self.step().await
+    }
+
+    async fn replace(&mut self) -> Result<(), SessionError> {
+        self.forget();
+        self.session.crash().await
+    }
+
+    async fn close(self: Box<Self>) {
+        self.session.close().await;
+    }
 }
 
 impl Processor {
     /// One operation, or the few that a restart takes.
     async fn step(&mut self) -> Result<(), SessionError> {
-        if self.stream.ops.once_in(CRASH_ONE_IN) {
+        let shared = self.session.shared.clone();
+        // After the healing nothing goes wrong on purpose.
+        let is_calm = shared.survivors.are_due();
+        if !is_calm && self.stream.ops.once_in(CRASH_ONE_IN) {
             self.session.crash().await?;
             self.forget();
         }
@@ -180,10 +205,12 @@ impl Processor {
         if self.batch.is_empty() {
             return self.poll().await;
         }
-        let end = self.stream.end();
+        let end = if is_calm { End::Commit } else { self.stream.end() };
         let request = self.request(end);
         match self.session.transaction(&request).await? {
-            Ended::Committed => self.batch.clear(),
+            Ended::Committed => {
+                shared.survivors.committed(self.batch.drain(..).map(|(partition, ..)| partition))
+            }
             // As applications do that know nothing but what was committed.
             Ended::Aborted if self.stream.ops.once_in(RESTART_ONE_IN) => {
                 self.session.crash().await?;
@@ -235,6 +262,7 @@ impl Processor {
             self.forget();
             return Ok(());
         }
+        self.session.shared.survivors.received(&records);
         for (partition, records) in records {
             let inputs = records.into_iter().filter_map(|r| Some((partition, r.offset?, r.value)));
             self.batch.extend(inputs);

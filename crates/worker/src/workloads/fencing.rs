@@ -78,6 +78,12 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
             }
         }
     }
-    session.close().await;
+    // One of each pair has the id in the end. Its new client aborts what the other has left open.
+    if turn.thread.is_multiple_of(2) {
+        session.crash().await?;
+        shared.survivors.keep(session, stream.ops);
+    } else {
+        session.close().await;
+    }
     Ok(())
 }

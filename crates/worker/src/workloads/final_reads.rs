@@ -75,7 +75,6 @@ pub(super) async fn of_replicas(
     session.mark_final();
     let mut stream = OpStream::new(&shared.plan, shared.plan.concurrency);
     let topic = &shared.plan.topic;
-    note(&shared, RunPhase::Recovery)?;
     let limit = Instant::now() + Duration::from_millis(shared.plan.recovery_limit_ms);
     let mut reads = Reads::default();
     for partition in 0..topic.partitions {

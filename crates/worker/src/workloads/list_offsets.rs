@@ -105,7 +105,7 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
         }
         queue::act(&mut session, stream.next_op()).await?;
     }
-    session.close().await;
+    shared.survivors.keep(session, stream);
     Ok(())
 }
 

@@ -13,7 +13,7 @@ mod list_offsets;
 mod observers;
 mod queue;
 mod share;
-mod stable_offsets;
+pub(crate) mod stable_offsets;
 mod stream;
 mod transactional;
 mod txn;

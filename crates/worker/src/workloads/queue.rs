@@ -39,7 +39,7 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
     while turn.is_due(&shared, stream.gap()).await {
         act(&mut session, stream.next_op()).await?;
     }
-    session.close().await;
+    shared.survivors.keep(session, stream);
     Ok(())
 }
 

@@ -10,13 +10,15 @@ use crate::driver::{Acknowledgements, ShareConsumer};
 use crate::generator::OpStream;
 use crate::pacing::Pacer;
 use crate::recorder::Draft;
+use crate::recovery::{self, Wait};
 use crate::seam::Polled;
 use crate::session::{SessionError, Shared};
 use perjury_cluster::probe::{Connection, ProbeError, SettingsOf};
+use perjury_history::recovery::{Recovery, Stall, Task};
 use perjury_history::{F, Kind, OpError, Payload, Process, Record};
 use rand::Rng;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -213,27 +215,20 @@ async fn run_member(
     Ok(())
 }
 
-/// A new member accepts everything. It is done when each partition has delivered, as all have new records, and every lock has expired.
+/// A new member accepts everything. It is done when it has the last record of each partition, which is newer than the healing, and
+/// every lock has expired.
 pub(super) async fn drain(
     shared: Arc<Shared>,
     stop: &CancellationToken,
 ) -> Result<(), SessionError> {
     let (limits, plan) = (set_up(&shared).await?, &shared.plan);
     let mut member = Member::join(&shared, members(&shared) + plan.concurrency + 1).await?;
-    let limit = Instant::now() + limits.lock + Duration::from_millis(plan.final_time_limit_ms);
-    let (mut silent, mut last) = (BTreeSet::from_iter(0..plan.topic.partitions), Instant::now());
-    while (!silent.is_empty() || last.elapsed() < limits.lock + SLACK)
-        && Instant::now() < limit
-        && !stop.is_cancelled()
-    {
-        let polled = member.fetch().await?;
-        member.acknowledge(&polled, |_| "accept").await?;
-        for partition in polled.records.keys() {
-            silent.remove(partition);
-            last = Instant::now();
-        }
-    }
+    let mut recovery = Recovery::default();
+    recovery.stalls.extend(recovery::with_control(&shared, member.drain(limits, stop)).await?);
     member.consumer.close().await;
+    if !stop.is_cancelled() {
+        recovery::record(&shared, recovery)?;
+    }
     ask_state(&shared, limits).await
 }
 
@@ -264,6 +259,38 @@ impl<'s> Member<'s> {
         Ok(())
     }
 
+    async fn drain(
+        &mut self,
+        limits: Limits,
+        stop: &CancellationToken,
+    ) -> Result<Option<Stall>, SessionError> {
+        let (shared, plan) = (self.shared, &self.shared.plan);
+        let end = |partition| Some((partition, shared.progress.last_acknowledged(partition)?));
+        let mut open = BTreeMap::from_iter((0..plan.topic.partitions).filter_map(end));
+        let (mut wait, mut furthest, mut last) =
+            (Wait::new(shared, Task::Group, stop), BTreeMap::new(), Instant::now());
+        let limit = last + limits.lock + Duration::from_millis(plan.final_time_limit_ms);
+        let has_locks = |last: Instant| {
+            last.elapsed() < limits.lock + SLACK && Instant::now() < limit && !stop.is_cancelled()
+        };
+        while if open.is_empty() { has_locks(last) } else { !wait.is_over() } {
+            let polled = self.fetch().await?;
+            self.acknowledge(&polled, |_| "accept").await?;
+            wait.tried(None);
+            for (partition, next) in polled.next_offsets() {
+                last = Instant::now();
+                if open.contains_key(&partition) && furthest.get(&partition) < Some(&next) {
+                    furthest.insert(partition, next);
+                    open.retain(|other, end| *other != partition || *end >= next);
+                    wait.progressed();
+                }
+            }
+        }
+        let mut stall = wait.stall(open.keys().map(|partition| plan.topic.key(*partition)));
+        stall.has_worked = shared.survivors.group.lock().has_worked;
+        Ok((!open.is_empty()).then_some(stall))
+    }
+
     fn by_key<'p>(&self, all: impl Iterator<Item = (&'p i32, Value)>) -> Value {
         all.map(|(partition, value)| (self.shared.plan.topic.key(*partition), value)).collect()
     }
@@ -283,6 +310,7 @@ impl<'s> Member<'s> {
                 return self.rejoin().await.map(|()| Polled::default());
             }
         };
+        self.shared.survivors.received(&polled.records);
         let mut done = asked.ended(Kind::Ok);
         if !polled.is_empty() {
             let pairs = |records: &Vec<Record>| {

@@ -49,6 +49,19 @@ pub(super) async fn fetch_all(
     Ok(())
 }
 
+/// Whether a transaction that commits offsets is open, as far as the coordinators answer. Nothing is recorded.
+pub(crate) async fn is_any_unstable(shared: &Shared) -> Option<bool> {
+    let address = shared.bootstrap.split(',').next()?;
+    for group in groups(&shared.plan) {
+        match ask(shared, address, &group).await {
+            Ok(answer) if !answer.unstable.is_empty() => return Some(true),
+            Ok(_) | Err(ProbeError::Version { .. }) => {}
+            Err(_) => return None,
+        }
+    }
+    Some(false)
+}
+
 /// One question, as an operation.
 async fn fetch(
     session: &Session,

@@ -69,6 +69,6 @@ pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(
             }
         }
     }
-    session.close().await;
+    shared.survivors.keep(session, stream.ops);
     Ok(())
 }

@@ -30,7 +30,6 @@ pub(super) async fn final_phase(
 ) -> Result<FinalPhase, SessionError> {
     let topics = shared.plan.workload.topics(&shared.plan);
     let mut stream = Stream::new(&shared.plan, shared.plan.concurrency);
-    note(&shared, RunPhase::Recovery)?;
     let limit = Instant::now() + Duration::from_millis(shared.plan.recovery_limit_ms);
     let mut reads = Reads::default();
     let mut session: Option<Session> = None;

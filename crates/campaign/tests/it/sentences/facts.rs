@@ -73,6 +73,8 @@ impl Facts {
             facts.clients.extend(clients.into_iter().filter_map(Value::as_i64));
             if row["process"] == "cluster" || row["process"] == "nemesis" {
                 facts.observe(row);
+            } else if row["f"] == "share-fetch" {
+                facts.step(row, &serde_json::json!(["poll", row["value"]]));
             } else {
                 items(&row["value"]).for_each(|step| facts.step(row, step));
             }

@@ -362,12 +362,18 @@ impl Log<'_> {
             None => self.key.read_beyond(slot),
         };
         let rows = Rows { first: ctx.began(writer), last: seen.unwrap_or(usize::MAX).max(writer) };
+        let needs_election = match proof {
+            Some(Proof::Reads(Some(_)) | Proof::Replaced) => true,
+            Some(Proof::Reads(None) | Proof::FinalRead) => ctx.was_replicated(writer, was_read),
+            Some(Proof::LastValue | Proof::Start(_)) | None => false,
+        };
+        let is_uncut = needs_election && ctx.is_uncut(self.id, offset, rows);
         Damaged {
             writer,
             was_read,
             slot,
             offset,
-            terms: ctx.terms(Some(self.id), &[writer], rows, Since::Operations),
+            terms: ctx.terms(Some(self.id), &[writer], rows, Since::Operations).uncut(is_uncut),
             proof,
         }
     }

@@ -36,7 +36,7 @@ pub(crate) fn short_log(
     // Asked last, because a verdict that rests on a fault of an unknown name is unknown.
     let may_be_former = || {
         ends.figures[LEADER_EPOCH].is_some_and(|epoch| Some(epoch) < newest)
-            || ctx.around.may_have_moved(ctx.history, row, ends.row)
+            || ctx.may_be_deposed(&ends.key, row, ends.row)
     };
     answered(Leader::Current).or_else(|| answered(Leader::Any).filter(|_| may_be_former()))
 }

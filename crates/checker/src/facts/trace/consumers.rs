@@ -3,6 +3,7 @@
 use super::{Reading, Traces};
 use crate::facts::Context;
 use crate::facts::expiry::unknown_members;
+use crate::facts::losses::reaches_target;
 use crate::facts::positions::is_unanswered;
 use crate::observations::{
     Field, Op, Recorder, asked_offsets, has_failed, is_confirmed, moves, seeks, sought, unsettles,
@@ -255,7 +256,7 @@ impl Consumers {
         }
     }
 
-    /// Adds the answers about committed offsets, and how far the final read came.
+    /// Adds the answers about committed offsets, and then the final read.
     pub(super) fn add_answers(&mut self, traces: &mut Traces<'_>) {
         let ctx = traces.ctx;
         for answer in &ctx.observed().committed {
@@ -272,6 +273,12 @@ impl Consumers {
         {
             traces.doubt(Claim::AllCommits);
         }
+        self.add_final_read(traces);
+    }
+
+    /// Adds how far the final read came.
+    fn add_final_read(&self, traces: &mut Traces<'_>) {
+        let ctx = traces.ctx;
         let Some(read) = ctx
             .around
             .final_read
@@ -307,9 +314,7 @@ impl Consumers {
                 let end = Request::End(level, Leader::Current, *reached);
                 traces.tell(name, (read.begin, read.end), end);
             }
-            if is_open
-                && (is_lenient || !read.completed || !crate::facts::losses::reaches_target(ctx, id))
-            {
+            if is_open && (is_lenient || !read.completed || !reaches_target(ctx, id)) {
                 continue;
             }
             let from = self

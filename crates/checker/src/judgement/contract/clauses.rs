@@ -87,6 +87,8 @@ fn rests_on_logs(clause: Clause) -> bool {
 }
 
 const RUNS: &str = "A broker that is started serves until it is stopped, whatever its clients, its peers and the network do.";
+const PROGRESS: &str = "Kafka remains available when brokers fail, after a short failover (Kafka design, replication). Once no fault is left, only \
+                        timeouts delay its clients.";
 const LOGGED: &str = "An error in a log breaks no promise to clients by itself, but points to a defect of the broker.";
 const INTERLEAVED: &str = "Producers share a partition: other records may lie between two sends, even inside a transaction (KIP-98).";
 
@@ -109,6 +111,7 @@ fn promise(p: &Promises, clause: Clause) -> Ruling {
             Unspecified,
             "An acknowledged record that has not been read yet is not necessarily lost: nothing limits how far a consumer may lag.",
         ),
+        Clause::Progress => ruling(Violation, PROGRESS),
         Clause::BrokerRuns => ruling(Violation, RUNS),
         Clause::BrokerAssertions => ruling(Unspecified, LOGGED),
         Clause::RealTimeOrder => real_time_order(p),
@@ -230,17 +233,23 @@ fn weakness(p: &Promises) -> Option<Ruling> {
             "With acks=0 the producer does not wait for the server: no receipt is promised (Kafka producer \
              configuration, acks).",
         )),
-        Some(Acks::Leader) => Some(ruling(
+        Some(Acks::Leader) if !p.is_uncut => Some(ruling(
             Allowed,
             "With acks=1 only the leader has the record when it acknowledges; it is lost if the leader fails before a follower has copied \
              it (Kafka producer configuration, acks).",
         )),
-        Some(Acks::All) | None => p.lost_storage().map(Excuse::ruling),
+        Some(Acks::All | Acks::Leader) | None => p.lost_storage().map(Excuse::ruling),
     }
 }
 
+const UNCUT: &str = "Weak settings lose a record only when a new leader lacks the end of the log. This partition had no election then, or later \
+                     records stayed at their offsets (Kafka design, replication).";
+
 fn durability(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
+        if p.is_uncut {
+            return ruling(Violation, UNCUT);
+        }
         ruling(
             Violation,
             format!(

@@ -14,6 +14,7 @@
 //! assignment: the member would go back by itself, which is not the cluster's fault.
 
 mod acts;
+mod recovery;
 
 use self::acts::{Act, Acts, members};
 use super::final_reads::{self, FinalPhase};
@@ -129,7 +130,7 @@ async fn run_sender(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), SessionE
             session.send_on(partition, &values).await?;
         }
     }
-    session.close().await;
+    shared.survivors.keep(session, stream);
     Ok(())
 }
 
@@ -157,7 +158,7 @@ async fn run_member(
             Act::Crash => session.crash().await?,
         }
     }
-    session.member.close().await;
+    shared.survivors.keep_member(session.stay());
     Ok(())
 }
 
@@ -240,6 +241,7 @@ impl GroupThread {
             outcome = self.member.commit(&offsets).await;
         }
         let records = std::mem::take(&mut polled.records);
+        self.shared.survivors.received(&records);
         let count = records.values().map(|r| r.len() as u64).sum();
         self.shared.progress.polled.fetch_add(count, Ordering::Relaxed);
         let key = |p: i32| Scalar::from(self.key(p));

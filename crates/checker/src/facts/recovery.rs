@@ -1,0 +1,95 @@
+//! Whether a task that made no progress after the healing was stuck, or may only have been slow.
+
+use super::Context;
+use crate::observations::corrupts;
+use crate::words;
+use perjury_history::OpError;
+use perjury_history::recovery::{Stall, Task};
+
+/// How often the control must have read meanwhile. It tries about twice a second.
+const CONTROL_READS_MIN: u64 = 10;
+/// How many equal answers are a refusal throughout.
+const REFUSALS_MIN: u64 = 3;
+
+/// A task that the recorder gave up on.
+#[derive(Clone, Copy)]
+pub(crate) struct Stalled<'c> {
+    pub(crate) row: usize,
+    pub(crate) stall: &'c Stall,
+    /// For how many nanoseconds it made no progress while the recorder was awake.
+    pub(crate) ns: i64,
+    /// Why it may not be stuck.
+    pub(crate) doubt: Option<&'static str>,
+}
+
+pub(crate) fn stalls<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = Stalled<'c>> {
+    let damage = (!ctx.around.recoveries.is_empty()).then(|| damage(ctx)).flatten();
+    ctx.around.recoveries.iter().flat_map(move |(row, recovery)| {
+        recovery.stalls.iter().map(move |stall| {
+            let ns = ctx.around.between(stall.since, stall.until);
+            let has_control = stall.control_reads >= CONTROL_READS_MIN;
+            // The control does what a consumer does, so it shows that the cluster can.
+            let doubt = if !(stall.has_worked || (has_control && stall.task == Task::Read)) {
+                Some("It had not worked before either, so the cluster may not support or permit it.")
+            } else if ns.unsigned_abs() / 1_000_000 < recovery.timeouts_ms {
+                Some("Its timeouts may explain that: raise --recovery-time-limit.")
+            } else if !has_control && refusal(stall).is_none() {
+                Some("The control hardly made progress either, so the machine or the whole cluster may be slow.")
+            } else {
+                None
+            };
+            Stalled { row: *row, stall, ns, doubt: damage.or(doubt) }
+        })
+    })
+}
+
+/// What was not healed, if anything.
+fn damage(ctx: &Context<'_>) -> Option<&'static str> {
+    let (around, promises) = (ctx.around, ctx.promises);
+    if !around.failures.crashes.is_empty() || !around.failures.stuck.is_empty() {
+        Some("A broker had ended or had not come back.")
+    } else if around.faults.iter().any(|fault| fault.healed_in.is_none()) {
+        Some("A fault was not healed.")
+    } else if around.faults.iter().any(|fault| corrupts(&fault.f))
+        || promises.under(promises.worst_faults()).storage_at_risk()
+    {
+        Some("A fault had destroyed stored data, which healing does not undo.")
+    } else {
+        None
+    }
+}
+
+/// The code with which every attempt was refused. A timeout is no refusal.
+pub(crate) fn refusal(stall: &Stall) -> Option<&str> {
+    let (code, count) = stall.errors.first_key_value()?;
+    let error = OpError { code: code.clone(), message: String::new() };
+    (*count == stall.tries && *count >= REFUSALS_MIN && !error.meaning().is_ambiguous_in_kafka())
+        .then_some(code)
+}
+
+impl Stalled<'_> {
+    /// What did not happen, as a sentence.
+    pub(crate) fn sentence(&self) -> String {
+        let Stall { task, keys, process, .. } = self.stall;
+        let (keys, long) = (words::list_some(keys, 4), words::duration(self.ns));
+        let client =
+            process.map_or_else(|| "a client".to_owned(), |process| format!("client {process}"));
+        let what = match task {
+            Task::Write => format!("{client} could not write to {keys}"),
+            Task::Read => format!("{client} received nothing new from {keys}"),
+            Task::Group => format!("the group made no progress in {keys}"),
+            _ => format!("replicas of {keys} stayed out of sync"),
+        };
+        format!("After all faults were healed, {what} for {long}.")
+    }
+}
+
+/// Why it is unknown whether everything works again. A transaction that is known to hang says why the clients could not begin.
+pub(crate) fn open_question(ctx: &Context<'_>, has_hanging_transaction: bool) -> Option<String> {
+    const BLOCKED: &str = "A transaction was still open after all faults were healed, so the clients could not show that they work again.";
+    let is_blocked =
+        !has_hanging_transaction && ctx.around.recoveries.iter().any(|(_, one)| one.is_blocked);
+    stalls(ctx)
+        .find_map(|one| Some(format!("{} {}", one.sentence(), one.doubt?)))
+        .or_else(|| is_blocked.then(|| BLOCKED.to_owned()))
+}

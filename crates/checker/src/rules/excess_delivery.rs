@@ -1,0 +1,47 @@
+//! # What it is
+//! A share group delivers a record that has used up its deliveries (KIP-932).
+//!
+//! # How it is found
+//! By the states of each record (`perjury_spec::share`): one case for each record with a delivery count above the limit, or with a delivery
+//! after as many confirmed releases as the limit.
+
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
+};
+use crate::facts::Context;
+use crate::facts::sharing::{self, Shared};
+use perjury_report::catalogue::share;
+use perjury_spec::share::Breach;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &share::EXCESS_DELIVERY,
+    promises: &[Promise::ShareDelivery],
+    detect,
+    premises: &[Premise::Polls, Premise::Logs],
+    clock: Clock::None,
+    faults_since: Since::FirstUse,
+    scope: Scope::History(|history| history.has_deliveries()),
+    confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
+    is_exercised: |has| has.has_share_poll(),
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
+    for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
+        let Breach::BeyondLimit(one) = breach else { continue };
+        tally.add(
+            Case::new(ctx.at_named(one.row, key), &[sent, one.row])
+                .offset(Some(offset))
+                .excuse(excuse),
+            (key, offset, sent, one),
+        );
+    }
+    tally.told(move |(key, offset, sent, one)| {
+        let (limit, poll) = (sharing::limits(ctx).deliveries, ctx.op(one.row));
+        let text = format!("Offset {offset} of {key} had used up its deliveries (group.share.delivery.count.limit={limit}), and {poll} received it again with the count {}.", one.count);
+        ctx.note(Some(key), Some(offset), [sent, one.row], text)
+    })
+}

@@ -1,0 +1,85 @@
+//! # What it is
+//! Once all faults were healed, a producer, a consumer, a group or a replica made no progress.
+//!
+//! # How it is found
+//! From the row that ends the recovery of a run: one case for each task that `facts::recovery` leaves no doubt about. Each kind of task has
+//! its own anomaly, so that a known one hides no other.
+
+use super::durations::lasting;
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use crate::catalogue::recovery::{STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_REPLICA};
+use crate::facts::Context;
+use crate::facts::recovery::{Stalled, refusal, stalls};
+use crate::report::Example;
+use crate::words;
+use perjury_history::recovery::Task;
+
+pub(super) const PRODUCER: Rule = Rule {
+    entry: &STUCK_PRODUCER,
+    promises: &[Promise::Recovery],
+    detect: of_producers,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::Window,
+    confirmation: Confirmation::None,
+    damage: Damage::Other,
+    provers: &[],
+    is_exercised: |has| has.history.shows_recovery(),
+    definite: None,
+};
+
+pub(super) const CONSUMER: Rule = Rule { entry: &STUCK_CONSUMER, detect: of_consumers, ..PRODUCER };
+pub(super) const GROUP: Rule = Rule { entry: &STUCK_GROUP, detect: of_groups, ..PRODUCER };
+pub(super) const REPLICA: Rule = Rule { entry: &STUCK_REPLICA, detect: of_replicas, ..PRODUCER };
+
+fn of_producers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    detect(ctx, PRODUCER, Task::Write)
+}
+
+fn of_consumers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    detect(ctx, CONSUMER, Task::Read)
+}
+
+fn of_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    detect(ctx, GROUP, Task::Group)
+}
+
+fn of_replicas<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    detect(ctx, REPLICA, Task::Replicate)
+}
+
+fn detect<'c>(ctx: &'c Context<'c>, rule: Rule, task: Task) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, rule);
+    for one in stalls(ctx).filter(|one| one.stall.task == task && one.doubt.is_none()) {
+        tally.add(Case::new(ctx.at(one.row, None), &[one.row]), one);
+    }
+    tally.told(|one| example(ctx, one))
+}
+
+fn example(ctx: &Context<'_>, one: Stalled<'_>) -> Example {
+    let stall = one.stall;
+    let errors = Vec::from_iter(
+        stall.errors.iter().map(|(code, count)| format!("{} in {code}", words::count(*count))),
+    );
+    let tries = words::counted(stall.tries, "attempt", "attempts");
+    let attempts = match refusal(stall) {
+        Some(code) => Some(format!("All {tries} ended in {code}.")),
+        None => (!errors.is_empty())
+            .then(|| format!("Of {tries}, errors ended {}.", words::list_some(&errors, 3))),
+    };
+    let control = (stall.control_reads > 0).then(|| {
+        format!(
+            "Meanwhile Perjury's own consumer read from the topic {}.",
+            words::counted(stall.control_reads, "time", "times")
+        )
+    });
+    let new_client = stall.new_client_works.map(|works| {
+        if works { "A new client worked." } else { "A new client was stuck too." }.to_owned()
+    });
+    let text =
+        Vec::from_iter([Some(one.sentence()), attempts, control, new_client].into_iter().flatten())
+            .join(" ");
+    let key = if let [only] = &stall.keys[..] { Some(only.as_str()) } else { None };
+    lasting(ctx.note(key, None, [one.row], text), one.ns)
+}

@@ -1,0 +1,74 @@
+//! The row that says whether everything worked again after the last fault. It holds what the recorder saw, and no judgement.
+
+use crate::{History, Process};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The function of the row. Its process is the cluster.
+pub const FUNCTION: &str = "recovery";
+
+/// What the tested clients and the replicas did once all faults were healed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Recovery {
+    /// For how many milliseconds the configured timeouts may hold up a client that works.
+    pub timeouts_ms: u64,
+    /// The tasks that the recorder gave up on.
+    pub stalls: Vec<Stall>,
+    /// Whether an open transaction kept the clients from beginning.
+    pub is_blocked: bool,
+}
+
+/// What has to work again.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Task {
+    /// A producer gets a write acknowledged, or a transaction committed.
+    #[default]
+    Write,
+    /// A consumer with assigned partitions receives a new record.
+    Read,
+    /// A group receives a new record, and commits or accepts it.
+    Group,
+    /// All replicas are in sync.
+    Replicate,
+}
+
+/// A task that made no progress.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Stall {
+    /// Which one.
+    pub task: Task,
+    /// The topic-partitions in which it was still to be done.
+    pub keys: Vec<String>,
+    /// The process that tried it last, unless it is the task of a group or of replicas.
+    pub process: Option<u32>,
+    /// The time of its last progress, in nanoseconds of the history.
+    pub since: i64,
+    /// When the recorder gave up.
+    pub until: i64,
+    /// How many operations completed in between.
+    pub tries: u64,
+    /// Those of them that ended in an error, by its code.
+    pub errors: BTreeMap<String, u64>,
+    /// How often a consumer of the recorder's own read the topic in between.
+    pub control_reads: u64,
+    /// Whether such a task had ever succeeded in the run.
+    pub has_worked: bool,
+    /// Whether a new client succeeded afterwards, if one was tried.
+    pub new_client_works: Option<bool>,
+}
+
+impl Recovery {
+    /// That of this row, if it is one.
+    #[must_use]
+    pub fn at(history: &History, row: usize) -> Option<Recovery> {
+        let is_one =
+            history.process(row) == Some(Process::Cluster) && history.f(row).as_str() == FUNCTION;
+        Recovery::deserialize(history.json(row).filter(|_| is_one)?).ok()
+    }
+}

@@ -1,0 +1,82 @@
+//! What does not work again once all faults are healed.
+#![expect(missing_docs, reason = "an entry is its own description")]
+
+use super::{Clause, Entry, Origin};
+
+const SOURCE: &str = "Perjury's own definition.";
+
+pub const STUCK_PRODUCER: Entry = Entry {
+    name: "stuck-producer",
+    counted: ("producer stayed stuck", "producers stayed stuck"),
+    title: "a producer cannot write after all faults were healed",
+    origin: Origin::Perjury,
+    clause: Clause::Progress,
+    meaning: "A producer got no write to some partition acknowledged, or no transaction committed, although no fault was left.",
+    impact: "The application cannot write until somebody steps in.",
+    how: "At the end of a run every producer writes to every partition. It is stuck if it fails for longer than its timeouts explain, while a control \
+          reads from the cluster or it is refused in the same way every time.",
+    causes: &[
+        "a partition without a leader, or with too few in-sync replicas",
+        "a producer whose sequence numbers or metadata stay wrong",
+    ],
+    advice: "If a new client works, look at the state of the producer. Otherwise look at the leader of the partition.",
+    legal_if: "",
+    source: SOURCE,
+};
+
+pub const STUCK_CONSUMER: Entry = Entry {
+    name: "stuck-consumer",
+    counted: ("consumer stayed stuck", "consumers stayed stuck"),
+    title: "a consumer receives nothing new after all faults were healed",
+    origin: Origin::Perjury,
+    clause: Clause::Progress,
+    meaning: "A consumer with assigned partitions did not get to a new record in one of them, although no fault was left.",
+    impact: "Records are in the log, but the application does not process them.",
+    how: "At the end of a run every consumer reads on to a record that was written after the healing. It is stuck if it makes no progress for longer \
+          than its timeouts explain, while a control reads from the cluster or it is refused in the same way every time.",
+    causes: &[
+        "a consumer that has stopped fetching a partition",
+        "a batch that the broker cannot serve, or the client cannot read",
+    ],
+    advice: "Look at the fetch requests of this consumer: is the partition among them, and what is the answer?",
+    legal_if: "",
+    source: SOURCE,
+};
+
+pub const STUCK_GROUP: Entry = Entry {
+    name: "stuck-group",
+    counted: ("group stayed stuck", "groups stayed stuck"),
+    title: "a group does not reach the end of a partition after all faults were healed",
+    origin: Origin::Perjury,
+    clause: Clause::Progress,
+    meaning: "No member of a group received and committed a new record of some partition, although no fault was left.",
+    impact: "Part of the topic is not processed, while the members seem to work.",
+    how: "At the end of a run a consumer group or share group has to receive a record from every partition that was written after the healing. It is \
+          stuck if it makes no progress for longer than its timeouts explain, while a control reads from the cluster.",
+    causes: &[
+        "an assignment that leaves a partition out",
+        "a rebalance that does not end",
+        "a coordinator that cannot load the group",
+    ],
+    advice: "Describe the group: which member owns the partition, and in which state is the group?",
+    legal_if: "",
+    source: SOURCE,
+};
+
+pub const STUCK_REPLICA: Entry = Entry {
+    name: "stuck-replica",
+    counted: ("set of replicas stayed out of sync", "sets of replicas stayed out of sync"),
+    title: "replicas stay out of sync after all faults were healed",
+    origin: Origin::Perjury,
+    clause: Clause::Progress,
+    meaning: "A partition that was fully replicated before the faults did not get all its in-sync replicas back.",
+    impact: "The next failure of a broker may stop writes or lose records.",
+    how: "At the end of a run Perjury waits until the metadata has every replica in sync, while a control reads from the cluster.",
+    causes: &[
+        "a follower that has stopped fetching",
+        "a change of the in-sync replicas that the controller keeps refusing",
+    ],
+    advice: "Read the follower's log from its last start on.",
+    legal_if: "",
+    source: SOURCE,
+};

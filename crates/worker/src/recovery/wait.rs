@@ -1,0 +1,100 @@
+//! The wait for one task, and the control that tells a stuck task from a slow machine.
+
+use crate::client::Client;
+use crate::plan::ClientSettings;
+use crate::session::Shared;
+use perjury_history::IsolationLevel;
+use perjury_history::recovery::{Stall, Task};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// What happened since a task last made progress.
+pub(crate) struct Wait<'a> {
+    shared: &'a Shared,
+    stop: &'a CancellationToken,
+    limit: Duration,
+    stall: Stall,
+    /// The count of the control at that time.
+    control_reads: u64,
+}
+
+impl<'a> Wait<'a> {
+    pub(crate) fn new(shared: &'a Shared, task: Task, stop: &'a CancellationToken) -> Self {
+        let limit = Duration::from_millis(shared.plan.recovery_limit_ms);
+        let mut wait = Wait { shared, stop, limit, stall: Stall::default(), control_reads: 0 };
+        (wait.stall.task, wait.stall.has_worked) = (task, true);
+        wait.progressed();
+        wait
+    }
+
+    /// A new client has no request to wait for that was lost, and nobody is convicted by it.
+    pub(super) fn for_new_client(self) -> Self {
+        Wait { limit: self.limit / 3, ..self }
+    }
+
+    pub(crate) fn progressed(&mut self) {
+        (self.stall.since, self.stall.tries) = (self.shared.recorder.now(), 0);
+        self.stall.errors.clear();
+        self.control_reads = self.shared.survivors.control_reads.load(Ordering::Relaxed);
+    }
+
+    /// An operation has completed without progress, perhaps with an error of this code.
+    pub(crate) fn tried(&mut self, error: Option<String>) {
+        self.stall.tries += 1;
+        error.into_iter().for_each(|code| *self.stall.errors.entry(code).or_default() += 1);
+    }
+
+    pub(super) fn has_errors(&self) -> bool {
+        !self.stall.errors.is_empty()
+    }
+
+    pub(crate) fn is_over(&self) -> bool {
+        let waited = Duration::from_nanos(self.shared.recorder.now().abs_diff(self.stall.since));
+        waited > self.limit || self.stop.is_cancelled()
+    }
+
+    /// Gives up on these topic-partitions.
+    pub(crate) fn stall(mut self, keys: impl IntoIterator<Item = String>) -> Stall {
+        self.stall.keys.extend(keys);
+        self.stall.until = self.shared.recorder.now();
+        self.stall.control_reads =
+            self.shared.survivors.control_reads.load(Ordering::Relaxed) - self.control_reads;
+        self.stall
+    }
+}
+
+/// Does `work`. If that takes long, a consumer of librdkafka reads the topic again and again meanwhile. It is not part of the history.
+pub(crate) async fn with_control<T>(shared: &Shared, work: impl Future<Output = T>) -> T {
+    let done = CancellationToken::new();
+    let working = async {
+        let _done = done.drop_guard_ref();
+        work.await
+    };
+    tokio::join!(working, control(shared, &done)).0
+}
+
+async fn control(shared: &Shared, done: &CancellationToken) {
+    const HEALTHY: Duration = Duration::from_secs(2);
+    const EVERY: Duration = Duration::from_millis(400);
+    let settings = ClientSettings {
+        isolation_level: IsolationLevel::ReadUncommitted,
+        ..shared.plan.client.clone()
+    };
+    let all = Vec::from_iter(0..shared.plan.topic.partitions);
+    let mut pause = HEALTHY;
+    while done.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
+        let Ok(mut client) = Client::new(&shared.bootstrap, &shared.plan.topic, &settings) else {
+            return;
+        };
+        client.end_producer();
+        if client.assign(&all, |_| None).await.is_ok() {
+            let polled = done.run_until_cancelled(client.poll(HEALTHY, 1)).await;
+            let has_read =
+                polled.is_some_and(|polled| !polled.is_empty() || !polled.ends.is_empty());
+            shared.survivors.control_reads.fetch_add(has_read.into(), Ordering::Relaxed);
+        }
+        client.close().await;
+        pause = EVERY;
+    }
+}
