@@ -311,6 +311,13 @@ impl Session {
         if !polled.notes.is_empty() {
             draft = draft.with("notes", polled.notes.clone());
         }
+        // A poll outside a transaction otherwise counts as an observer's, which reads committed.
+        if self.role.transactional.is_some()
+            && self.role.settings.isolation_level
+                == perjury_history::IsolationLevel::ReadUncommitted
+        {
+            draft = draft.with("isolation_level", "read_uncommitted");
+        }
         self.shared.recorder.record(draft)?;
         if polled.lost.is_some() {
             self.crash().await?;

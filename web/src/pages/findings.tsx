@@ -27,9 +27,8 @@ export function FindingsPage() {
         <h1 class="page-title">Findings</h1>
         <p class="page-lead">
           Each broken promise and each exception of a broker is listed once per cluster and cause, with all runs that
-          show it.{" "}
-          <code>perjury findings</code> prints this list as a file for <code>--known</code>, so that runs and campaigns
-          fail only for new findings.
+          show it. <code>perjury findings</code> prints this list as a file for <code>--known</code>, so that runs and
+          campaigns fail only for new findings.
         </p>
         {error && <Problem error={error} retry={reload} />}
         {data === null && loading && <Loading what="the findings" />}

@@ -3,7 +3,7 @@
 use super::Context;
 use super::excuse::Excuse;
 use super::questions::Question;
-use crate::observations::{Effect, Fault, Message, Op};
+use crate::observations::{Api, Effect, Fault, Message, Op};
 use crate::points::Points;
 use perjury_history::{FaultDomain, FaultType, KeyId, Kind, MopRef};
 use perjury_report::words;
@@ -193,16 +193,12 @@ impl Hit {
                 && kind != Some(FaultType::Pause);
             return Some(if ends { Hit::Ends } else { Hit::Silences });
         }
-        let is_named =
-            |name: &str| fault.api(ctx.history).is_some_and(|api| api.eq_ignore_ascii_case(name));
-        match kind {
+        match (fault.api(ctx.history), kind) {
             // Other connections carry these.
-            _ if is_named("Produce") || is_named("Fetch") => None,
-            Some(FaultType::HoldRequest | FaultType::HoldResponse) => Some(Hit::Silences),
-            _ if is_named("ShareFetch") || fault.api(ctx.history).is_none() => {
-                Some(Hit::DropsFetches)
-            }
-            _ => Some(Hit::Disconnects),
+            (Api::Produce | Api::Fetch, _) => None,
+            (_, Some(FaultType::HoldRequest | FaultType::HoldResponse)) => Some(Hit::Silences),
+            (Api::ShareFetch | Api::Any, _) => Some(Hit::DropsFetches),
+            (Api::Other, _) => Some(Hit::Disconnects),
         }
     }
 }

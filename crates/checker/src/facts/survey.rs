@@ -4,7 +4,7 @@
 
 use super::availability::Progress;
 use super::counts::{self, OkOps};
-use crate::observations::{FaultTimeline, Op, Recorder, Recording};
+use crate::observations::{FaultTimeline, Op, Recorder, Recording, is_intended, may_be_timeout};
 use crate::report::Counts;
 use perjury_history::Kind;
 use serde::{Deserialize, Serialize};
@@ -66,13 +66,9 @@ fn calm_errors(history: &Recording<'_>, around: &FaultTimeline) -> BTreeMap<Stri
         |op: Op| is_asked && matches!(op, Op::Send | Op::Poll | Op::Txn | Op::ShareFetch);
     for row in history.client_ops(is_meant, |kind| matches!(kind, Kind::Fail | Kind::Info)) {
         let (Some(error), Some(time)) = (history.error(row), history.time(row)) else { continue };
-        let may_be_timeout =
-            error.meaning().is_ambiguous_in_kafka() || error.code == "client-stuck";
-        let since = if may_be_timeout { time.saturating_sub(TIMEOUT_NS) } else { time };
-        // The workloads abort and abandon transactions on purpose.
-        let is_intended =
-            history.op(row) == Op::Txn && matches!(error.code.as_str(), "aborted" | "crashed");
-        if !is_intended && around.last_during(since, time, |_| true).is_none() {
+        let since = if may_be_timeout(error) { time.saturating_sub(TIMEOUT_NS) } else { time };
+        let is_planned = history.op(row) == Op::Txn && is_intended(error);
+        if !is_planned && around.last_during(since, time, |_| true).is_none() {
             *all.entry(error.code.clone()).or_default() += 1;
         }
     }

@@ -26,3 +26,13 @@ pub(crate) fn says_transaction_ended(error: &OpError) -> bool {
 pub(crate) fn says_batch_expired(error: &OpError) -> bool {
     error.message.contains("ms has passed since batch creation")
 }
+
+/// Whether an operation may have waited for a timeout before it ended with this error.
+pub(crate) fn may_be_timeout(error: &OpError) -> bool {
+    leaves_open(error) || error.code == "client-stuck"
+}
+
+/// Whether a workload aborted or abandoned its transaction on purpose.
+pub(crate) fn is_intended(error: &OpError) -> bool {
+    matches!(error.code.as_str(), "aborted" | "crashed")
+}

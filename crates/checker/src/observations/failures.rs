@@ -5,7 +5,7 @@ use super::Recording;
 use perjury_history::note::{ClusterNote, Exit, Observation};
 use perjury_history::recovery::Recovery;
 use perjury_history::{FaultType, Maintenance};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The end of a broker's process while clients were at work.
 #[derive(Debug, Clone, Copy)]
@@ -13,7 +13,7 @@ pub(crate) struct Crash {
     pub(crate) row: usize,
     pub(crate) node: i32,
     pub(crate) exit: Exit,
-    /// Whether a fault had damaged its disk. Kafka halts when it has no usable log directory.
+    /// Whether a fault had damaged its disk, or it said that its disk was full. Kafka halts when it has no usable log directory.
     pub(crate) has_bad_disk: bool,
 }
 
@@ -41,6 +41,8 @@ pub(crate) struct Failures {
     pub(super) is_running: bool,
     /// By node, the last fault that ended its process.
     ended_by: BTreeMap<i32, u64>,
+    /// The nodes whose current process has logged `ENOSPC`.
+    out_of_space: BTreeSet<i32>,
 }
 
 impl Recording<'_> {
@@ -61,12 +63,14 @@ impl Failures {
         }
         match &note.seen {
             Observation::NodeStarted { .. } if self.is_running => {
-                self.starting.extend([(node, row)])
+                self.starting.extend([(node, row)]);
+                self.out_of_space.remove(&node);
             }
             Observation::NodeDown { exit: Some(exit), .. } if self.is_running => {
                 self.ended(row, node, *exit, faults)
             }
             Observation::Log { line, .. } => {
+                self.out_of_space.extend(line.contains("No space left on device").then_some(node));
                 let thrown = thrown(line).or_else(|| panicked(line));
                 self.exceptions.extend(thrown.map(|(class, place)| Exception {
                     row,
@@ -115,9 +119,10 @@ impl Failures {
             return;
         }
         let has_bad_disk = exit.code.is_some()
-            && hit().any(|fault| {
-                matches!(fault.f.parse(), Ok(BitFlip | DiskError | DiskFull | LoseTail))
-            });
+            && (self.out_of_space.contains(&node)
+                || hit().any(|fault| {
+                    matches!(fault.f.parse(), Ok(BitFlip | DiskError | DiskFull | LoseTail))
+                }));
         self.crashes.push(Crash { row, node, exit, has_bad_disk });
     }
 }

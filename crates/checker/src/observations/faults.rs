@@ -16,6 +16,16 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
+/// The requests that a fault on frames hits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Api {
+    Any,
+    Produce,
+    Fetch,
+    ShareFetch,
+    Other,
+}
+
 /// One fault, from its injection to its healing.
 #[derive(Debug, Clone)]
 pub(crate) struct Fault {
@@ -56,12 +66,22 @@ impl Fault {
     pub(crate) fn delayed(&self, history: &Recording<'_>, api: &str) -> bool {
         self.witnessed
             && matches!(self.f.parse(), Ok(FaultType::LateRequest | FaultType::HoldRequest))
-            && self.api(history).is_some_and(|named| named.eq_ignore_ascii_case(api))
+            && self.api_name(history).is_some_and(|named| named.eq_ignore_ascii_case(api))
     }
 
-    /// The API whose requests it hit, if it names one.
-    pub(crate) fn api<'h>(&self, history: &'h Recording<'_>) -> Option<&'h str> {
+    fn api_name<'h>(&self, history: &'h Recording<'_>) -> Option<&'h str> {
         history.extra(self.row)?.ext.get("api")?.as_str()
+    }
+
+    /// The API whose requests it hit.
+    pub(crate) fn api(&self, history: &Recording<'_>) -> Api {
+        match self.api_name(history).map(str::to_ascii_lowercase).as_deref() {
+            None => Api::Any,
+            Some("produce") => Api::Produce,
+            Some("fetch") => Api::Fetch,
+            Some("sharefetch") => Api::ShareFetch,
+            Some(_) => Api::Other,
+        }
     }
 
     /// Whether its nodes may have been unable to copy records meanwhile.

@@ -37,10 +37,11 @@ pub(crate) use clocks::Clocks;
 pub(crate) use commits::{Commits, Range};
 pub(crate) use deliveries::done;
 pub(crate) use errors::{
-    ends_producer, has_failed, leaves_open, says_batch_expired, says_transaction_ended,
+    ends_producer, has_failed, is_intended, leaves_open, may_be_timeout, says_batch_expired,
+    says_transaction_ended,
 };
 pub(crate) use failures::{Crash, Exception};
-pub(crate) use faults::{Described, Fault, FaultTimeline, FinalRead};
+pub(crate) use faults::{Api, Described, Fault, FaultTimeline, FinalRead};
 pub(crate) use fields::{Field, RecordKey};
 pub(crate) use foreign::{Effect, corrupts};
 pub(crate) use header::Recorder;

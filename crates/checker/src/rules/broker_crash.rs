@@ -26,7 +26,7 @@ pub(super) const RULE: Rule = Rule {
     definite: None,
 };
 
-const BAD_DISK: &str = "A fault had damaged its disk, and a broker shuts down when it has no usable log directory (KIP-112).";
+const BAD_DISK: &str = "Its disk was full or damaged by a fault, and a broker shuts down when it has no usable log directory (KIP-112).";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);

@@ -97,14 +97,14 @@ fn faults_that_do_nothing_give_unknown() {
 }
 
 #[test]
-fn a_run_that_read_nothing_is_unknown() {
+fn a_run_that_read_only_to_show_its_recovery_is_unknown() {
     let _turn = turn();
     let store = tempfile::tempdir().unwrap();
     let args =
         ["--poll-ratio", "0", "--final-time-limit", "0", "--time-limit", "8s", "--seed", "6"];
     let ran = run(store.path(), &[&LIGHT[..], &args].concat());
     assert_eq!(ran.code, 2, "{:#}", ran.report);
-    assert!(ran.reasons().contains(&"no-successful-read"), "{:?}", ran.reasons());
+    assert!(ran.reasons().contains(&"final-read-incomplete"), "{:?}", ran.reasons());
 }
 
 /// Starts a run in the background, sends `signal` to it once faults were injected, and waits for its end.
@@ -221,7 +221,7 @@ fn a_disk_that_fills_up_ends_a_run_and_not_its_verdict() {
     let output = support::ended(&mut command);
     filling.join().unwrap();
     let (said, report) = (support::stderr(&output), stdout(&output));
-    assert_eq!(output.status.code(), Some(2), "{said}");
+    assert_eq!(output.status.code(), Some(2), "{said}\n{report}");
     assert!(report.contains("UNKNOWN") && said.contains("is the disk full?"), "{said}\n{report}");
     assert!(said.contains("No space left on device"), "{said}");
 }

@@ -209,6 +209,10 @@ fn audits_keep_their_scorecards() {
         assert!(holds(&card, &old), "{card:#}");
         for (at, mut row) in rows.as_array().unwrap().iter().cloned().enumerate() {
             row["meaning"] = card["rows"][at]["meaning"].clone();
+            // These releases counted any kill as a try for duplicates.
+            if row["promise"] == "no-duplicates" {
+                row["remark"] = card["rows"][at]["remark"].clone();
+            }
             assert!(holds(&card["rows"][at], &row), "{card:#}");
         }
     }

@@ -67,9 +67,11 @@ pub(super) fn handle(context: &Context, request: &MetadataRequest, answer: Answe
     answer.with(&response)
 }
 
-/// The brokers that are not fenced.
+/// The brokers that are not fenced, or all if all are. A restarted Kafka broker does not answer until it is unfenced, and librdkafka
+/// never connects again once an answer has named no broker.
 fn brokers(image: &Image) -> Vec<MetadataResponseBroker> {
-    let active = image.brokers.iter().filter(|(_, broker)| !broker.fenced);
+    let is_down = image.active_brokers() == 0;
+    let active = image.brokers.iter().filter(|(_, broker)| !broker.fenced || is_down);
     active
         .map(|(id, broker)| {
             MetadataResponseBroker::default()

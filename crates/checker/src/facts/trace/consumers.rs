@@ -63,10 +63,11 @@ impl Consumers {
         self.groups.extend(history.group(row).map(|group| (process, group)));
         let group = self.groups.get(&process).cloned().unwrap_or_default();
         let subscribes = self.subscribes.get(&process).copied().unwrap_or(promises.subscribes());
-        // In Perjury's transactional workloads, consumers outside of transactions use read_committed whatever the header says.
+        // In Perjury's transactional workloads, consumers outside of transactions use read_committed whatever the header says, unless they name a level.
         let is_observer = history.recorder == Recorder::Perjury
             && promises.has_transactions
-            && history.op(row) != Op::Txn;
+            && history.op(row) != Op::Txn
+            && !history.says_at(row, Field::Isolation);
         let level = promises.isolation(history, row).filter(|_| !is_observer);
         let is_strict = traces.reading == Reading::Strict;
         let isolation =

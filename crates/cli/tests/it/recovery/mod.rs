@@ -7,6 +7,14 @@ use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
 
 #[test]
+fn consumers_outlive_a_restart_of_the_whole_embedded_cluster() {
+    kept(1, 5, &["--rate", "150", "--schedule", "kill all at 1s for 2500ms"], |store, _| {
+        let recovery = rows(store).into_iter().find(|row| row["f"] == "recovery").unwrap();
+        assert_eq!(recovery["value"]["stalls"], json!([]));
+    });
+}
+
+#[test]
 fn after_the_healing_every_producer_writes_to_every_partition() {
     let args = [
         "--rate",
