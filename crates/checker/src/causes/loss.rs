@@ -69,7 +69,13 @@ pub(super) fn prove(
     seen: &Observations,
     (key, offset, slot): (KeyId, i64, Slot),
 ) -> Option<Proof> {
-    prove_before(ctx, seen, (key, offset, slot), i64::MAX).or_else(|| {
+    let proof = prove_before(ctx, seen, (key, offset, slot), i64::MAX);
+    if proof.as_ref().is_some_and(|proof| proof.cause == cause::SERVED_UNCOMMITTED)
+        && let Some(there) = in_earlier_term(ctx, seen, (key, offset, slot))
+    {
+        return prove_before(ctx, seen, (key, offset, slot), there);
+    }
+    proof.or_else(|| {
         // Consumers may receive a record after it was truncated.
         let acknowledged = seen.get(key, offset, slot).sent.is_some_and(|row| ctx.is_ok(row));
         let replicas = ctx.around.nodes.of(&ctx.key(key)).filter(|_| !acknowledged)?;
@@ -78,6 +84,25 @@ pub(super) fn prove(
         let there = replicas.cut_off(offset)?.max(sent.unwrap_or(i64::MIN));
         prove_before(ctx, seen, (key, offset, slot), there)
     })
+}
+
+/// When a record may have been in the log of an earlier term than that of its read: it was sent before, and a replica has cut its offset
+/// off since. A consumer may hand over what it fetched long ago, so such a read shows nothing about the later leader.
+fn in_earlier_term(
+    ctx: &Context<'_>,
+    seen: &Observations,
+    (key, offset, slot): (KeyId, i64, Slot),
+) -> Option<i64> {
+    let replicas = ctx.around.nodes.of(&ctx.key(key))?;
+    let sent = ctx.history.time(ctx.index.key(key).sent_at(slot)?)?;
+    let read = ctx.history.time(seen.get(key, offset, slot).polled?)?;
+    let term = &replicas.terms[replicas.term_of(offset, read)?];
+    let earlier = &replicas.terms[replicas.term_of(offset, term.time.saturating_sub(1))?];
+    let cuts = |one: &Happened| {
+        (sent..read).contains(&one.time)
+            && matches!(one.step, ReplicaStep::Truncated { to, .. } if to <= offset)
+    };
+    (sent < term.time && replicas.steps.iter().any(cuts)).then_some(sent.max(earlier.time))
 }
 
 /// Proves the loss of a value that existed before this time, whenever clients saw it.

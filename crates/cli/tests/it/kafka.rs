@@ -196,6 +196,7 @@ fn bugs_in_one_run_keep_their_own_causes() {
         ("late-end-with-offsets", &["late-end-of-transaction", "late-offsets-overwrote"]),
         ("late-offset-commit", &["late-end-of-transaction", "late-offset-commit"]),
         ("coordinator-behind", &["new-coordinator-behind"]),
+        ("read-after-its-power-loss", &["last-replica-lost-tail"]),
         ("aborted-record-committed", &["replica-missed-marker", "replica-missed-tombstone"]),
         ("aborted-tombstone-committed", &["replica-missed-marker", "replica-missed-tombstone"]),
     ] {
