@@ -276,7 +276,14 @@ impl RequestedState {
 /// Held by the one process that executes campaigns of a store; released when it is dropped or its process ends.
 #[derive(Debug)]
 pub struct ExecutorLock {
-    _file: File,
+    file: File,
+}
+
+impl Drop for ExecutorLock {
+    fn drop(&mut self) {
+        // A child that another thread has just forked shares the open file, so closing it would not release the lock.
+        drop(self.file.unlock());
+    }
 }
 
 /// The campaigns of a store.
@@ -320,7 +327,7 @@ impl CampaignStore {
             .open(&path)
             .map_err(StoreError::io("open", &path))?;
         match file.try_lock() {
-            Ok(()) => Ok(Some(ExecutorLock { _file: file })),
+            Ok(()) => Ok(Some(ExecutorLock { file })),
             Err(TryLockError::WouldBlock) => Ok(None),
             Err(TryLockError::Error(e)) => Err(StoreError::io("lock", &path)(e).into()),
         }
@@ -564,4 +571,19 @@ impl CampaignStore {
 /// Whether the text can name a campaign: no path leads out of the folder, and none to a hidden or half-made one.
 fn is_id(text: &str) -> bool {
     RunId::new("campaign", text).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_of_its_descriptor_does_not_keep_a_dropped_lock() {
+        let dir = tempfile::tempdir().unwrap();
+        let campaigns = CampaignStore::open(Arc::new(Store::open(dir.path()).unwrap())).unwrap();
+        let lock = campaigns.lock().unwrap().unwrap();
+        let _inherited = lock.file.try_clone().unwrap();
+        drop(lock);
+        assert!(campaigns.lock().unwrap().is_some());
+    }
 }
