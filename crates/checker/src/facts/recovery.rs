@@ -1,7 +1,7 @@
 //! Whether a task that made no progress after the healing was stuck, or may only have been slow.
 
 use super::Context;
-use crate::observations::corrupts;
+use crate::observations::{corrupts, leaves_open};
 use crate::words;
 use perjury_history::OpError;
 use perjury_history::recovery::{Stall, Task};
@@ -63,8 +63,7 @@ fn damage(ctx: &Context<'_>) -> Option<&'static str> {
 pub(crate) fn refusal(stall: &Stall) -> Option<&str> {
     let (code, count) = stall.errors.first_key_value()?;
     let error = OpError { code: code.clone(), message: String::new() };
-    (*count == stall.tries && *count >= REFUSALS_MIN && !error.meaning().is_ambiguous_in_kafka())
-        .then_some(code)
+    (*count == stall.tries && *count >= REFUSALS_MIN && !leaves_open(&error)).then_some(code)
 }
 
 impl Stalled<'_> {
