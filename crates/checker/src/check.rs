@@ -406,7 +406,6 @@ impl Draft {
     fn finish(self, subject: &Subject<'_>, model: Model, rules: &Rules) -> Report {
         let Draft { mut report, mut coverage, allowances, outage, .. } = self;
         let Subject { history, around, .. } = subject;
-        coverage.of_watch(around, report.ledger.as_ref());
         report.findings.extend(causes::unexamined(&report));
         report.coverage = coverage.coverage.clone();
         if model == Model::Kafka {

@@ -4,6 +4,7 @@
 //! `tests/it/generated.rs` holds the answers against the specification.
 
 use super::Context;
+use super::events::Event;
 use super::excuse::{Excuse, Need};
 use super::index::Slot;
 use super::walk::Jump;
@@ -22,9 +23,9 @@ impl Context<'_> {
         record @ (slot, _): (Slot, Option<i64>),
         by: Option<usize>,
     ) -> Option<Excuse> {
-        let is_deleted = self.removals().is_deleted(self, id, record, by);
-        is_deleted
-            .then(|| Excuse::by(&[&DELETION]))
+        let deletion = self.removals().deletion(self, id, record, by);
+        deletion
+            .map(|row| Excuse::by(&[&DELETION], Event::Operation(row)))
             .or_else(|| self.beginnings().explain(self, id, slot, by))
     }
 
@@ -48,7 +49,7 @@ impl Context<'_> {
             if self.may_be_compacted {
                 Excuse::unless(Need::CleanupPolicy, KEYED)
             } else {
-                Excuse::by(&[&COMPACTION])
+                Excuse::by(&[&COMPACTION], Event::Limit)
             }
         };
         Excuse::either(is_superseded.then(compaction), || {
@@ -74,7 +75,7 @@ impl Context<'_> {
         let before = place
             .checked_sub(1)
             .filter(|before| key.offset_at(place).saturating_sub(key.offset_at(*before)) > 1);
-        Some(cut(place).or_else(|| cut(before?))?.and(Excuse::by(&[&RESET])))
+        Some(cut(place).or_else(|| cut(before?))?.and(Excuse::by(&[&RESET], Event::Clients)))
     }
 
     /// Whether a consumer at this offset may have been reset by then.
@@ -124,14 +125,14 @@ impl Context<'_> {
             let slot = key.picked_at(place);
             let may_be_aborted = self.index.shows_uncommitted && !key.was_always_acknowledged(slot);
             Excuse::either(self.emptied(jump.key, place, by), || {
-                let aborted = may_be_aborted.then(|| Excuse::by(&[&ABORT]));
+                let aborted = may_be_aborted.then(|| Excuse::by(&[&ABORT], Event::Clients));
                 aborted.or_else(|| self.loss().filter(|_| !self.was_there(key, slot)))
             })
         };
         self.reset(jump.key, places.start, by).or_else(|| {
-            let all = places
-                .clone()
-                .try_fold(Excuse::by(&[]), |all, place| Some(all.and(absent(place)?)));
+            let all = places.clone().try_fold(Excuse::by(&[], Event::Clients), |all, place| {
+                Some(all.and(absent(place)?))
+            });
             all.filter(|_| places.clone().any(|place| self.may_be_empty(jump.key, place, by)))
         })
     }

@@ -1,8 +1,9 @@
 //! Why a case is no violation. A case without an [`Excuse`] is one.
 //!
 //! Only the facts can name moves, and nobody can call a case allowed in words of their own. So a rule cannot make anything legal that the
-//! specification does not list.
+//! specification does not list. Nor is there an excuse without its [`Event`]: a setting says only what an event may cost.
 
+use super::events::Event;
 use super::retention::Retention;
 use crate::report::Judgement;
 use perjury_history::Claim;
@@ -12,13 +13,21 @@ use serde::{Deserialize, Serialize};
 
 /// Why a case is not a violation of the Kafka contract although the configuration prohibits the anomaly. It allocates nothing, since
 /// every record of a history may have one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Eq)]
 pub(crate) struct Excuse {
     /// One bit for each move of [`ALL`].
     moves: u64,
+    pub(crate) event: Event,
     note: Option<Note>,
     /// What the history would have to say for the case to be decided; nothing if it is legal whatever else happened.
     pub(crate) need: Option<Need>,
+}
+
+/// Cases that differ only in their events get the same ruling, and are counted together.
+impl PartialEq for Excuse {
+    fn eq(&self, other: &Self) -> bool {
+        (self.moves, self.note, self.need) == (other.moves, other.note, other.need)
+    }
 }
 
 const _: () = assert!(ALL.len() <= u64::BITS as usize);
@@ -59,35 +68,44 @@ impl Lookalike {
 
 impl From<Lookalike> for Excuse {
     fn from(why: Lookalike) -> Self {
-        Excuse { moves: 0, note: Some(Note::Lookalike(why)), need: None }
+        Excuse { moves: 0, event: Event::Clients, note: Some(Note::Lookalike(why)), need: None }
     }
 }
 
 impl Excuse {
-    /// What these moves of the specification explain.
-    pub(super) fn by(moves: &[&Move]) -> Self {
-        let bit = |one: &&Move| ALL.iter().position(|known| std::ptr::eq(*known, *one));
-        let moves = moves.iter().filter_map(bit).fold(0, |all, bit| all | 1 << bit);
-        Excuse { moves, note: None, need: None }
+    /// What these moves of the specification explain after this event.
+    pub(super) fn by(moves: &[&Move], event: Event) -> Self {
+        Excuse { moves: bits(moves), event, note: None, need: None }
+    }
+
+    /// The moves of an execution. The operations in its trace are their events, but no operation shows an election.
+    pub(super) fn in_execution(moves: &[&Move]) -> Self {
+        let own = Excuse::by(moves, Event::Clients);
+        if own.takes_election() { own.after(Event::Election) } else { own }
     }
 
     /// The moves of the execution that the specification found, if it found one.
     pub(crate) fn of(decision: &Decision) -> Option<Self> {
         match decision {
-            Decision::Legal(moves) => Some(Excuse::by(moves)),
-            Decision::Open(claim, moves) => Some(Excuse::by(moves).needing(*claim)),
+            Decision::Legal(moves) => Some(Excuse::in_execution(moves)),
+            Decision::Open(claim, moves) => Some(Excuse::in_execution(moves).needing(*claim)),
             _ => None,
         }
     }
 
-    /// What nobody promises. The verdict stays valid.
-    pub(crate) const fn unspecified(rule: &'static str) -> Self {
-        Excuse { moves: 0, note: Some(Note::Unspecified(rule)), need: None }
+    /// What nobody promises after this event. The verdict stays valid.
+    pub(crate) const fn unspecified(rule: &'static str, event: Event) -> Self {
+        Excuse { moves: 0, event, note: Some(Note::Unspecified(rule)), need: None }
     }
 
     /// What is legal only if the history lacks something. The verdict is unknown.
     pub(crate) fn unless(need: impl Into<Need>, rule: &'static str) -> Self {
-        Excuse::unspecified(rule).needing(need)
+        Excuse::unspecified(rule, Event::Unrecorded).needing(need)
+    }
+
+    /// The same, where the trace of an execution stood for this event.
+    pub(super) fn after(self, event: Event) -> Self {
+        Excuse { event, ..self }
     }
 
     /// The same, but only if the history lacks something.
@@ -103,12 +121,12 @@ impl Excuse {
     /// For a case that takes both.
     pub(super) fn and(self, other: Excuse) -> Self {
         let (note, need) = (self.note.or(other.note), self.need.or(other.need));
-        Excuse { moves: self.moves | other.moves, note, need }
+        Excuse { moves: self.moves | other.moves, event: self.event.min(other.event), note, need }
     }
 
     /// Whether it takes a new leader that lacks the end of the log.
     pub(crate) fn takes_election(self) -> bool {
-        self.moves & Excuse::by(&[&LEADER_LOST, &UNCLEAN_ELECTION]).moves != 0
+        self.moves & bits(&[&LEADER_LOST, &UNCLEAN_ELECTION]) != 0
     }
 
     /// The one that settles more, or else the first.
@@ -138,6 +156,11 @@ impl Excuse {
         let judgement = if is_allowed { Judgement::Allowed } else { Judgement::Unspecified };
         Ruling { judgement, rule: sentences.join(" "), need: self.need }
     }
+}
+
+fn bits(moves: &[&Move]) -> u64 {
+    let bit = |one: &&Move| ALL.iter().position(|known| std::ptr::eq(*known, *one));
+    moves.iter().filter_map(bit).fold(0, |all, bit| all | 1 << bit)
 }
 
 /// What is said of an anomaly or of one of its cases.

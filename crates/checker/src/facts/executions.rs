@@ -151,7 +151,7 @@ impl Context<'_> {
         let is_open =
             |one: &&&Move| ***one != OLDER_RECORD || self.history.lacks(Claim::StartedEmpty);
         let lacking = moves.iter().filter(is_open).find_map(|one| one.unless());
-        let mut excuse = Excuse::by(moves);
+        let mut excuse = Excuse::in_execution(moves);
         excuse.need = unstated.or(lacking.map(Need::Claim));
         let ruling = excuse.ruling();
         let rule = format!("An execution of Kafka gives the same answers. {}", ruling.rule);

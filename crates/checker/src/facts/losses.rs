@@ -2,6 +2,7 @@
 //! missing from the end.
 
 use super::Context;
+use super::events::Event;
 use super::excuse::Excuse;
 use super::index::{KeyIndex, NONE, Sign, Slot};
 use super::passed_over::cover;
@@ -35,7 +36,7 @@ pub(crate) fn excuse(ctx: &Context<'_>, writer: usize) -> Option<Excuse> {
     let is_whole = ctx.is_ok(writer) || ctx.promises.atomic(ctx.history.f(writer));
     ctx.promises
         .loss(ctx.acks(writer))
-        .or_else(|| (!is_whole).then(|| Excuse::by(&[&PARTIAL_SEND])))
+        .or_else(|| (!is_whole).then(|| Excuse::by(&[&PARTIAL_SEND], Event::Operation(writer))))
 }
 
 /// The highest index that ok reads of a key reached, and the value there.
@@ -531,7 +532,7 @@ fn without_place(ctx: &Context<'_>) -> Vec<LostTail> {
                 && ctx.clocks.agree(ctx.history, [writer, answer.row])
                 && ctx.is_ok(writer)
                 && ctx.promises.durable(ctx.acks(writer))
-                && !ctx.may_be_deposed(&answer.key, writer, answer.row)
+                && ctx.deposed(&answer.key, writer, answer.row).is_none()
         };
         let unplaced =
             key.slots().filter(|s| key.first_and_last(*s).is_none() && !key.was_polled(*s));

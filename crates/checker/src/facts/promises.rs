@@ -15,6 +15,7 @@
 //! ([`perjury_history::FaultType::takes_data`]). So does the table of the names that other tools use
 //! ([`Effect`](crate::observations::Effect)). `facts::risks` says how far such a fault reaches.
 
+use super::events::Event;
 use super::excuse::Excuse;
 use super::in_force::InForce;
 use super::producers::Producers;
@@ -218,7 +219,7 @@ impl Promises {
 
     /// That nothing is promised of any log, if its [storage is at risk](Promises::storage_at_risk).
     pub(crate) fn lost_storage(&self) -> Option<Excuse> {
-        self.storage_at_risk().then_some(Excuse::unspecified(STORAGE))
+        self.storage_at_risk().then_some(Excuse::unspecified(STORAGE, Event::LostStorage))
     }
 
     /// The `isolation.level` of this row's consumer, if known.

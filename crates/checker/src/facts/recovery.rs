@@ -43,6 +43,14 @@ pub(crate) fn stalls<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = Stalled<'
     })
 }
 
+/// How long the rules about recovery and starvation wait, in milliseconds, where nobody has set a budget.
+pub(crate) const WAIT_MS: u64 = 60_000;
+
+/// From how many milliseconds on a wait is listed. Without a budget, a history that shows its recovery is judged by that alone.
+pub(crate) fn listed_from(ctx: &Context<'_>, budget_ms: Option<u64>) -> Option<u64> {
+    budget_ms.or(ctx.around.recoveries.is_empty().then_some(WAIT_MS))
+}
+
 /// What was not healed, if anything.
 fn damage(ctx: &Context<'_>) -> Option<&'static str> {
     let (around, promises) = (ctx.around, ctx.promises);

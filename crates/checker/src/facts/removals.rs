@@ -170,16 +170,16 @@ impl Removals {
         beyond.least_that(ENDED, |one| one.below.is_some() && one.ended.is_some_and(&is_it))?.ended
     }
 
-    /// Whether somebody had asked, by the row `by`, to delete the records of a part of the log in which this one may have been.
+    /// The row in which somebody had asked, by the row `by`, to delete the records of a part of the log in which this one may have been.
     /// Without an offset, it is the first with its value.
-    pub(crate) fn is_deleted(
+    pub(crate) fn deletion(
         &self,
         ctx: &Context<'_>,
         id: KeyId,
         (slot, offset): (Slot, Option<i64>),
         by: Option<usize>,
-    ) -> bool {
-        let Some(deletions) = self.deleted.get(&id) else { return false };
+    ) -> Option<usize> {
+        let deletions = self.deleted.get(&id)?;
         let key = ctx.index.key(id);
         let place = offset.or_else(|| key.first_offset(slot));
         let sent = key.sent_at(slot).filter(|_| !key.was_sent_again(slot));
@@ -189,13 +189,14 @@ impl Removals {
                 .below(INVOKED, by.unwrap_or(usize::MAX))
                 .at_least(ENDED, sent.unwrap_or(0));
         }
-        possible.any(|deletion| {
+        let first = possible.least_that(INVOKED, |deletion| {
             let is_ordered = |row: &usize| ctx.clocks.agree(ctx.history, [*row, deletion.invoked]);
             // A record that was sent only afterwards was not there.
             by.filter(is_ordered).is_none_or(|by| deletion.invoked < by)
                 && (deletion.ended.is_none() || sent.filter(is_ordered) < deletion.ended)
                 && place.zip(deletion.below).is_none_or(|(place, below)| place < below)
-        })
+        })?;
+        Some(first.ended.unwrap_or(first.invoked))
     }
 }
 

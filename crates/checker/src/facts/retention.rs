@@ -15,6 +15,7 @@
 //! (`message.timestamp.type=LogAppendTime`). Clock faults can make records look older.
 
 use super::Context;
+use super::events::Event;
 use super::excuse::Excuse;
 use super::index::{KeyIndex, Slot};
 use crate::cold::Order;
@@ -389,15 +390,15 @@ impl Beginnings {
                 || retention.may_delete(sent(ctx, key, slot), now, apart)
         };
         let excuse = match () {
-            () if is_reported => Excuse::by(&[&RETENTION_BY_AGE, &RETENTION_BY_SIZE]),
-            () if is_old() => Excuse::by(&[&RETENTION_BY_AGE]),
+            () if is_reported => Excuse::by(&[&RETENTION_BY_AGE, &RETENTION_BY_SIZE], Event::Limit),
+            () if is_old() => Excuse::by(&[&RETENTION_BY_AGE], Event::Limit),
             () if retention.may_shorten(self.records_after(ctx, id, place)) => {
-                Excuse::by(&[&RETENTION_BY_SIZE])
+                Excuse::by(&[&RETENTION_BY_SIZE], Event::Limit)
             }
             () if retention.has_age_limit()
                 && place.is_some_and(|offset| self.undated.contains(&(id, offset))) =>
             {
-                Excuse::by(&[&RETENTION_BY_AGE]).needing(Claim::OneClock)
+                Excuse::by(&[&RETENTION_BY_AGE], Event::Limit).needing(Claim::OneClock)
             }
             () => return None,
         };

@@ -12,7 +12,7 @@ const BEGAN: usize = 0;
 const ENDED: usize = 1;
 
 /// The rows from one to another, both included.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rows {
     pub(crate) first: usize,
     pub(crate) last: usize,

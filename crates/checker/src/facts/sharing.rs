@@ -1,12 +1,15 @@
 //! The records of a share group and the events that may have hit them, in the terms of the specification.
 
 use super::Context;
+use super::elections::Election;
+use super::events::Event;
 use super::excuse::Excuse;
 use super::questions::Question;
 use crate::observations::{Api, Effect, Fault, Message, Op};
 use crate::points::Points;
 use perjury_history::{FaultDomain, FaultType, KeyId, Kind, MopRef};
 use perjury_report::words;
+use perjury_spec::moves::LOCK_EXPIRY;
 use perjury_spec::share::{self, Acknowledged, Breach, Events, Limits, Record, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
@@ -70,7 +73,12 @@ pub(crate) fn breaches<'c>(
         );
         all.into_iter().map(move |(breach, by)| {
             let removed = || matches!(breach, Breach::Passed).then(|| removal(ctx, &one)).flatten();
-            (one, breach, by.map(|by| Excuse::by(&[by])).or_else(removed))
+            let last = one.record.deliveries.last().map(|last| last.row);
+            let last = last.max(one.record.passed.map(|(row, _)| row)).unwrap_or(one.sent);
+            let event = |by| {
+                if by == &LOCK_EXPIRY { Event::Limit } else { Event::Failover(one.sent, last) }
+            };
+            (one, breach, by.map(|by| Excuse::by(&[by], event(by))).or_else(removed))
         })
     })
 }
@@ -319,10 +327,12 @@ impl Partition<'_> {
 
 impl Events for Partition<'_> {
     fn has_election(&self, from: i64, to: i64) -> bool {
-        // Perjury records every leader that it sees.
-        self.ctx
-            .may_have_elected(self.key, from, to)
-            .unwrap_or_else(|| self.ctx.around.next_leader(Some(self.key), from).is_some())
+        match self.ctx.election(self.key, from, to) {
+            // Perjury records every leader that it sees.
+            Election::Unshown => self.ctx.around.next_leader(Some(self.key), from).is_some(),
+            Election::Absent => false,
+            Election::After(_) | Election::Of(_) | Election::Elsewhere(_) => true,
+        }
     }
 
     fn has_lost_connection(&self, from: i64, to: i64) -> bool {

@@ -26,6 +26,11 @@ impl Terms {
     pub(crate) fn uncut(self, is_uncut: bool) -> Terms {
         Terms { is_uncut, ..self }
     }
+
+    /// The same without the faults that cut logs.
+    pub(crate) fn unharmed(self) -> Terms {
+        Terms { harms: Harms::default(), ..self }
+    }
 }
 
 /// Since when a fault that cuts logs may explain a case.

@@ -5,8 +5,7 @@
 //! it needs only successful sends and reads. Under the Jepsen contract it does not even need those, so that verdicts are comparable.
 //!
 //! # What is required
-//! - at least one witnessed fault of every requested kind, and at least one in any case; a watch needs none, but has to
-//!   account for every record;
+//! - at least one witnessed fault of every requested kind, and at least one in any case; a watch needs none;
 //! - [`TESTED_MIN`] acknowledged writes during witnessed faults or in the two seconds before them;
 //! - at least one ok send, and one ok poll that returned a record;
 //! - a final read that the history shows to have completed;
@@ -57,23 +56,6 @@ pub(crate) struct CoverageCheck {
 }
 
 impl CoverageCheck {
-    /// A watch is valid only if it accounts for every record.
-    pub(crate) fn of_watch(
-        &mut self,
-        around: &FaultTimeline,
-        ledger: Option<&crate::ledger::Ledger>,
-    ) {
-        if around.is_watch
-            && self.reasons.is_empty()
-            && ledger.is_none_or(|all| all.fates.undetermined > 0)
-        {
-            self.reason(
-                "final-read-incomplete",
-                "The final read does not account for every acknowledged record.",
-            );
-        }
-    }
-
     /// The result of an [`attempt`]. A panic becomes the reason `checker-panic`.
     pub(crate) fn noted<T>(&mut self, what: &str, done: Result<T, String>) -> Option<T> {
         let message =
@@ -371,10 +353,10 @@ fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
     let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed) else {
         return Vec::new();
     };
-    let open = ctx
-        .fates()
-        .iter()
-        .filter(|one| ctx.sightings(one.id).has_sought && one.ledger.fates.undetermined > 0);
+    // A reader that sought may have left a gap, and so may a watch, whose read continues an earlier one.
+    let is_piecemeal = |id| ctx.around.is_watch || ctx.sightings(id).has_sought;
+    let open =
+        ctx.fates().iter().filter(|one| is_piecemeal(one.id) && one.ledger.fates.undetermined > 0);
     let mut behind = Vec::from_iter(
         open.map(|one| (one.id, format!("they may have left out records of {}", one.ledger.key))),
     );

@@ -1,6 +1,8 @@
 //! The judged cases of one anomaly: exact counts, and the examples that tell most. Those of shards add up to those of the whole.
 
 use crate::cold::{Gather, Order};
+use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::{Need, Ruling};
 use crate::facts::executions::Unsearched;
 use crate::ledger::{Place, Spans};
@@ -59,6 +61,7 @@ pub(crate) struct Found {
 impl Found {
     /// Has all cases judged, and then the best `max` of each class described.
     pub(super) fn by_class(
+        ctx: &Context<'_>,
         mut cases: Cases<'_>,
         max: usize,
         judge: &mut dyn FnMut(&Grounds) -> Ruling,
@@ -73,7 +76,10 @@ impl Found {
                     _ => Standing::excused(ruling.need),
                 };
                 let own = excuse.map_or(Standing::Violation, |own| Standing::excused(own.need));
-                for one in bulk.best {
+                let decisive = (standing != Standing::Violation)
+                    .then(|| decisive_event(ctx, bulk.grounds, judge));
+                for mut one in bulk.best {
+                    one.event = decisive.and_then(|event| event.or(one.event));
                     let rank = Rank {
                         standing,
                         own,
@@ -93,7 +99,12 @@ impl Found {
         for (at, kind) in cases.0.into_iter().enumerate() {
             let own = || best.iter().filter(|(_, of, ..)| *of == at);
             let examples = (kind.tell)(&Vec::from_iter(own().map(|(_, _, one, _)| one.place)));
-            for (&((class, rank), .., ruling), example) in own().zip(examples) {
+            for (&((class, rank), _, one, ruling), mut example) in own().zip(examples) {
+                if let Some(why) =
+                    one.event.and_then(|event| ctx.excused_by(event, rank.key, one.span))
+                {
+                    example.sentence += &format!(" {why}");
+                }
                 all.entry(class).or_default().listed.push(Listed {
                     rank,
                     example,
@@ -185,6 +196,22 @@ impl Found {
         };
         ranked(by_key.into_iter().map(place).collect(), wanted)
     }
+}
+
+/// The election or the fault without which cases on these grounds would be violations.
+fn decisive_event(
+    ctx: &Context<'_>,
+    grounds: Grounds,
+    judge: &mut dyn FnMut(&Grounds) -> Ruling,
+) -> Option<Event> {
+    let mut is_needed = |terms| {
+        terms != grounds.terms
+            && judge(&Grounds { terms, ..grounds }).judgement == Judgement::Violation
+    };
+    if ctx.permits_cuts() && is_needed(grounds.terms.uncut(true)) {
+        return Some(Event::Election);
+    }
+    is_needed(grounds.terms.unharmed()).then_some(Event::LostStorage)
 }
 
 impl Message for Found {

@@ -107,7 +107,7 @@ pub(crate) fn judged(
         }
         opinions.get(&id).cloned()
     };
-    let mut found = Found::by_class(cases, ctx.options.examples_max, &mut |grounds| {
+    let mut found = Found::by_class(ctx, cases, ctx.options.examples_max, &mut |grounds| {
         judge(ctx, rule, grounds, &mut opinion)
     })
     .remove(&0)
@@ -134,7 +134,7 @@ pub(crate) fn sorted(
         kind.bulks.retain(|bulk| !only_violations || ruling(&bulk.grounds).judgement == Violation);
         kind.weight = if sample.is_some() { 0 } else { kind.weight };
     }
-    Found::by_class(cases, sample.unwrap_or(ctx.options.examples_max), &mut ruling)
+    Found::by_class(ctx, cases, sample.unwrap_or(ctx.options.examples_max), &mut ruling)
 }
 
 /// Whether the specification is to be asked about the topic-partitions in which the rules find nothing.

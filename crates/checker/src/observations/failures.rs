@@ -5,7 +5,7 @@ use super::Recording;
 use perjury_history::note::{ClusterNote, Exit, Observation};
 use perjury_history::recovery::Recovery;
 use perjury_history::{FaultType, Maintenance};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The end of a broker's process while clients were at work.
 #[derive(Debug, Clone, Copy)]
@@ -13,8 +13,8 @@ pub(crate) struct Crash {
     pub(crate) row: usize,
     pub(crate) node: i32,
     pub(crate) exit: Exit,
-    /// Whether a fault had damaged its disk, or it said that its disk was full. Kafka halts when it has no usable log directory.
-    pub(crate) has_bad_disk: bool,
+    /// The row in which a fault damaged its disk, or in which it said that its disk was full. Kafka halts when it has no usable log directory.
+    pub(crate) bad_disk: Option<usize>,
 }
 
 /// A panic, or an exception that stands for a defect of the code.
@@ -41,8 +41,8 @@ pub(crate) struct Failures {
     pub(super) is_running: bool,
     /// By node, the last fault that ended its process.
     ended_by: BTreeMap<i32, u64>,
-    /// The nodes whose current process has logged `ENOSPC`.
-    out_of_space: BTreeSet<i32>,
+    /// By node, the row in which its current process logged `ENOSPC`.
+    out_of_space: BTreeMap<i32, usize>,
 }
 
 impl Recording<'_> {
@@ -70,7 +70,8 @@ impl Failures {
                 self.ended(row, node, *exit, faults)
             }
             Observation::Log { line, .. } => {
-                self.out_of_space.extend(line.contains("No space left on device").then_some(node));
+                self.out_of_space
+                    .extend(line.contains("No space left on device").then_some((node, row)));
                 let thrown = thrown(line).or_else(|| panicked(line));
                 self.exceptions.extend(thrown.map(|(class, place)| Exception {
                     row,
@@ -118,12 +119,12 @@ impl Failures {
         }) {
             return;
         }
-        let has_bad_disk = exit.code.is_some()
-            && (self.out_of_space.contains(&node)
-                || hit().any(|fault| {
-                    matches!(fault.f.parse(), Ok(BitFlip | DiskError | DiskFull | LoseTail))
-                }));
-        self.crashes.push(Crash { row, node, exit, has_bad_disk });
+        let damages = |fault: &&Fault| {
+            matches!(fault.f.parse(), Ok(BitFlip | DiskError | DiskFull | LoseTail))
+        };
+        let damaged = hit().find(damages).map(|fault| fault.row);
+        let bad_disk = exit.code.and(damaged.or(self.out_of_space.get(&node).copied()));
+        self.crashes.push(Crash { row, node, exit, bad_disk });
     }
 }
 

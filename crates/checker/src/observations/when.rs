@@ -69,6 +69,11 @@ impl FaultTimeline {
         times.get(times.partition_point(|time| *time < from)).copied()
     }
 
+    /// When any leader or leader epoch changed for the first time.
+    pub(crate) fn first_change(&self) -> Option<i64> {
+        self.when.changes.first().map(|time| time.unwrap_or(0))
+    }
+
     /// Whether a node had a fault at any moment from one time to another.
     pub(crate) fn is_broken(&self, node: i32, from: i64, to: i64) -> bool {
         self.last_during(from, to, |fault| fault.nodes.contains(&node)).is_some()

@@ -7,6 +7,7 @@
 use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::observations::Crash;
 use crate::words;
@@ -31,7 +32,7 @@ const BAD_DISK: &str = "Its disk was full or damaged by a fault, and a broker sh
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for crash in ctx.around.failures.crashes.iter().filter(|_| !ctx.around.is_watch) {
-        let excuse = crash.has_bad_disk.then(|| Excuse::unspecified(BAD_DISK));
+        let excuse = crash.bad_disk.map(|row| Excuse::unspecified(BAD_DISK, Event::Fault(row)));
         tally.add(Case::new(ctx.at(crash.row, None), &[crash.row]).excuse(excuse), *crash);
     }
     tally.told(|Crash { row, node, exit, .. }| {

@@ -3,6 +3,8 @@
 
 use super::about::{About, Unit};
 use super::descriptor::{Clock, Confirmation, Rule};
+use crate::facts::elections::Reach;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::reach::{Sorting, Subject};
 use crate::facts::risks::Rows;
@@ -30,7 +32,7 @@ pub(crate) struct Case<'a> {
     until: usize,
     excuse: Option<Excuse>,
     was_read: bool,
-    needs_election: bool,
+    reach: Reach,
     weight: i64,
     count: u64,
 }
@@ -47,7 +49,7 @@ impl<'a> Case<'a> {
             until: 0,
             excuse: None,
             was_read: false,
-            needs_election: false,
+            reach: Reach::Log,
             weight: 0,
             count: 1,
         }
@@ -92,9 +94,18 @@ impl<'a> Case<'a> {
         Case { was_read, ..self }
     }
 
-    /// Whatever the settings are, only an election can have taken the record at its offset.
-    pub(super) fn needs_election(self, needs_election: bool) -> Self {
-        Case { needs_election, ..self }
+    /// With the elections that can have led to it, if not all before its end.
+    pub(super) fn reach(self, reach: Reach) -> Self {
+        Case { reach, ..self }
+    }
+
+    /// The rows in which it came about.
+    fn span(&self, ctx: &Context<'_>) -> Rows {
+        let own = || self.rows.iter().copied();
+        Rows {
+            first: own().map(|row| ctx.began(row)).fold(self.since, usize::min),
+            last: own().fold(self.until, usize::max),
+        }
     }
 
     /// The lightest cases make the best examples, and then the earliest.
@@ -124,12 +135,8 @@ pub(crate) struct Grounds {
 }
 
 impl Grounds {
-    fn of(ctx: &Context<'_>, rule: &Rule, case: &Case<'_>) -> Self {
+    fn of(ctx: &Context<'_>, rule: &Rule, case: &Case<'_>, rows: Rows) -> Self {
         let (key, own) = (case.key(), || case.rows.iter().copied());
-        let rows = Rows {
-            first: own().map(|row| ctx.began(row)).fold(case.since, usize::min),
-            last: own().fold(case.until, usize::max),
-        };
         let spans_clocks = ctx.clock_doubt.is_some()
             && match rule.clock {
                 Clock::None => false,
@@ -146,9 +153,9 @@ impl Grounds {
         Grounds {
             key,
             excuse: case.excuse,
-            terms: ctx.terms(key, case.rows, rows, rule.faults_since).uncut(
-                case.needs_election && key.is_some_and(|id| ctx.is_uncut(id, case.offset, rows)),
-            ),
+            terms: ctx
+                .terms(key, case.rows, rows, rule.faults_since)
+                .uncut(key.is_some_and(|id| ctx.is_uncut(id, case.offset, rows, case.reach))),
             was_read: case.was_read && case.excuse.is_none(),
             spans_clocks,
             is_specified,
@@ -198,6 +205,9 @@ pub(crate) struct Candidate {
     pub(crate) number: u64,
     /// Where its details are.
     pub(crate) place: usize,
+    /// The event of its own excuse, and where to look for an election.
+    pub(crate) event: Option<Event>,
+    pub(crate) span: (Rows, Reach),
 }
 
 /// The cases that have the same grounds.
@@ -244,8 +254,9 @@ impl Bulks<'_> {
                 }
             }
         }
+        let rows = case.span(self.ctx);
         let (grounds, all) =
-            (Grounds::of(self.ctx, &self.rule, case), self.by_key.entry(key).or_default());
+            (Grounds::of(self.ctx, &self.rule, case, rows), self.by_key.entry(key).or_default());
         let at = all
             .iter()
             .position(|bulk| (bulk.grounds, bulk.class) == (grounds, class))
@@ -263,7 +274,8 @@ impl Bulks<'_> {
         extent.located += u64::from(case.offset.is_some());
         case.offset.inspect(|offset| extent.offsets.add(*offset));
         sorted.inspect(|subject| extent.note(case, *subject));
-        let own = Candidate { weight, row, number: self.added, place: free };
+        let (event, span) = (case.excuse.map(|own| own.event), (rows, case.reach));
+        let own = Candidate { weight, row, number: self.added, place: free, event, span };
         self.added += 1;
         if best.len() < most.max(1) {
             best.push(own);

@@ -77,9 +77,8 @@ fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             continue;
         };
         if beginning < below {
-            let is_former = || ctx.may_be_deposed(&ends.key, deletion, ends.row);
-            let excuse =
-                undone(ctx, deletion, ends.row).or_else(|| former_leader().filter(|_| is_former()));
+            let excuse = undone(ctx, deletion, ends.row)
+                .or_else(|| former_leader(ctx.deposed(&ends.key, deletion, ends.row)?));
             tally.add(
                 Case::new(ctx.at_named(ends.row, &ends.key), &[deletion, ends.row]).excuse(excuse),
                 (ends, beginning, below, deletion),

@@ -15,6 +15,7 @@ use super::{
 };
 use crate::catalogue::log;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::premises::OF_COPIES;
@@ -141,7 +142,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 _ if is_once || is_surplus => None,
                 _ if key.has_older(slot) && copies(key, slot) < 2 => Some(Lookalike::Older.into()),
                 Some(_) => Some(Lookalike::SentAgain.into()),
-                None => Some(Excuse::unspecified(UNSENT)),
+                None => Some(Excuse::unspecified(UNSENT, Event::Unrecorded)),
             });
             // A duplicate is most informative if the application saw its send succeed.
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));

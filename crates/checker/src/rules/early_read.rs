@@ -175,10 +175,11 @@ fn above_stable(reads: &Reads<'_>, tally: &mut Tally<'_, Details>) {
         if key.offset_at(place) >= stable {
             let own = ends.process.is_some()
                 && ctx.history.process(read) == ends.process.map(Process::Client);
+            let deposed = (!own).then(|| ctx.perhaps_deposed(&ends.key, read, ends.row)).flatten();
             tally.add(
                 Case::new(ctx.at(ends.row, id), &[read, ends.row])
                     .about(About::Record(slot))
-                    .excuse(former_leader().filter(|_| !own)),
+                    .excuse(deposed.and_then(former_leader)),
                 (id, slot, read, Before::Stable(ends.row, stable)),
             );
         }

@@ -14,6 +14,7 @@ use super::{
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::{Sign, Slot};
 use crate::facts::suspicions::writes::{Writer, failed_read};
@@ -158,17 +159,18 @@ fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                     && failed.is_some_and(|row| ctx.promises.atomic(ctx.history.f(row))),
                 is_answered: of.is_answered,
             };
-            let excuse = match *decided
-                .entry((writer, level))
-                .or_insert_with(|| failed_read(writer, level))
-            {
-                Some(legal) if legal.need.is_none() => Some(legal),
-                _ if offset.is_some_and(|offset| key.is_older(offset)) => {
-                    Some(Lookalike::Older.into())
-                }
-                _ if key.was_sent_again(slot) && is_others() => Some(Excuse::unspecified(AGAIN)),
-                open => open,
-            };
+            let excuse =
+                match *decided.entry((writer, level)).or_insert_with(|| failed_read(writer, level))
+                {
+                    Some(legal) if legal.need.is_none() => Some(legal),
+                    _ if offset.is_some_and(|offset| key.is_older(offset)) => {
+                        Some(Lookalike::Older.into())
+                    }
+                    _ if key.was_sent_again(slot) && is_others() => {
+                        Some(Excuse::unspecified(AGAIN, Event::Clients))
+                    }
+                    open => open,
+                };
             let harms = failed.filter(|_| writer.is_transaction).and_then(|row| {
                 let number = i64::try_from(ctx.history.number(row)).ok()?;
                 Some([

@@ -3,6 +3,7 @@
 
 use super::{About, Case, Cases, Rule, Tally};
 use crate::facts::Context;
+use crate::facts::elections::Reach;
 use crate::facts::passed_over::{Class, Passed};
 use crate::report::Example;
 
@@ -19,7 +20,7 @@ pub(super) fn found<'c>(
         tally.add(
             Case::new(ctx.at(passed.poll, passed.key), &[passed.proof, passed.poll])
                 .offset(offset)
-                .needs_election(true)
+                .reach(Reach::Record)
                 .about(About::Record(passed.slot))
                 .since(ctx.index.key(passed.key).first_sent_at(passed.slot)),
             passed,

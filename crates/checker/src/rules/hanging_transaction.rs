@@ -22,6 +22,7 @@ use super::{
 use crate::catalogue::transactions;
 use crate::cold::Order;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::excuse::Need;
 use crate::observations::{Committed, Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
@@ -164,9 +165,11 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                     since
                         .insert(&ends.key, if is_hindered { (ends, false) } else { (first, true) });
                     let is_open = declared.is_none() && stood <= self::limit(TIMEOUT_MAX_MS);
-                    let excuse = is_hindered.then(|| Excuse::unspecified(FAULT)).or_else(|| {
-                        is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID))
-                    });
+                    let excuse = is_hindered
+                        .then(|| Excuse::unspecified(FAULT, Event::Failover(first.row, ends.row)))
+                        .or_else(|| {
+                            is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID))
+                        });
                     tally.add(
                         Case::new(ctx.at_named(ends.row, &ends.key), &[first.row, ends.row])
                             .excuse(excuse),
@@ -214,7 +217,7 @@ fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let is_foreign = ctx.history.recorder != Recorder::Perjury;
         let excuse =
             if is_foreign && ctx.around.may_have_moved(ctx.history, first.row, last.invoked) {
-                Some(Excuse::unspecified(FAULT))
+                Some(Excuse::unspecified(FAULT, Event::Failover(first.row, last.row)))
             } else if declared.is_none() && stood <= limit(TIMEOUT_MAX_MS) {
                 Some(Excuse::unless(Need::TransactionTimeout, UNSAID))
             } else {

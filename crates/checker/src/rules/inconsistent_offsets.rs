@@ -22,6 +22,7 @@ use super::{
 };
 use crate::catalogue::log;
 use crate::facts::Context;
+use crate::facts::elections::Reach;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::observations::{self, writes_count};
 use crate::options::Contract;
@@ -85,7 +86,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 .offset(at)
                 .since(sent(ctx.index.key(id), slots))
                 .until(shown(ctx.index.key(id), slots))
-                .needs_election(true)
+                .reach(Reach::Record)
                 .excuse(excuse),
             Details { key: id, index, slots: slots.to_vec() },
         );

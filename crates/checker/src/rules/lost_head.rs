@@ -80,7 +80,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let acknowledged = writer.filter(|w| wrote_all(ctx, *w) && *w < seen.row);
             let was_there = was_read || acknowledged.is_some();
             let is_removed = ctx.removals().is_superseded(id, slot)
-                || ctx.removals().is_deleted(ctx, id, (slot, Some(offset)), Some(seen.row));
+                || ctx.removals().deletion(ctx, id, (slot, Some(offset)), Some(seen.row)).is_some();
             if !was_there || is_removed || lost.contains(&(id, slot)) || counted.contains(&offset) {
                 continue;
             }

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
+use crate::facts::elections::Reach;
 use crate::facts::index::Slot;
 use crate::facts::last_values::LostLastValue;
 use crate::facts::premises::OF_LOSS;
@@ -72,6 +73,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 )
                 .was_read(was_read)
                 .until(None)
+                .reach(Reach::Log.if_replicated(ctx.was_replicated(last.row, was_read)))
                 .excuse(excuse),
             lost,
         );

@@ -19,6 +19,7 @@ use super::{
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
+use crate::facts::elections::Reach;
 use crate::facts::fates::{Damaged, KeyFates, Proof};
 use crate::facts::index::Slot;
 use crate::facts::premises::OF_LOSS;
@@ -57,7 +58,8 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let case = Case::new(ctx.at(one.writer, one.id), &rows)
             .offset(one.offset)
             .about(About::Record(one.slot));
-        let case = case.needs_election(ctx.was_replicated(one.writer, one.was_read));
+        let case =
+            case.reach(Reach::Record.if_replicated(ctx.was_replicated(one.writer, one.was_read)));
         tally.add(case.until(None).was_read(one.was_read).excuse(excuse), one);
     };
     for &(id, slot, reached, excuse) in ctx.lost_tails() {

@@ -22,6 +22,7 @@ use super::{
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
+use crate::facts::elections::Reach;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::losses::{Lost, bound, excuse};
 use crate::facts::premises::OF_LOSS;
@@ -54,7 +55,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 .offset(offset)
                 .about(About::Record(case.slot))
                 .until(case.missed)
-                .needs_election(true)
+                .reach(Reach::Record)
                 .excuse(excuse(ctx, case.writer)),
             case,
         );

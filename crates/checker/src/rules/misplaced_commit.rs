@@ -18,6 +18,7 @@ use super::{
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::{Given, missing};
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
 use crate::observations::{Accepted, Op};
@@ -98,7 +99,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for claim in claims {
         let committed_by_itself =
             ctx.promises.config.auto_commit == Some(true) && claim.is_position;
-        let excuse = (!committed_by_itself).then_some(Excuse::unspecified(NAMED));
+        let excuse = (!committed_by_itself).then_some(Excuse::unspecified(NAMED, Event::Clients));
         let process = ctx.history.process(claim.row);
         let is_known = process.is_some_and(|process| !all.is_doubtful(process));
         if let Some(id) = ctx.key_named(&claim.at.1).filter(|_| is_known) {

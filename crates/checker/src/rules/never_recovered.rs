@@ -1,5 +1,5 @@
 //! # What it is
-//! After all faults were healed, no send succeeded for longer than the budget `recovery_ms`. Without one the limit is 30 s, unless
+//! After all faults were healed, no send succeeded for longer than the budget `recovery_ms`. Without one the limit is 60 s, unless
 //! the history shows its recovery (see `stuck`).
 //!
 //! # How it is found
@@ -10,6 +10,7 @@ use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Sinc
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
+use crate::facts::recovery::listed_from;
 use crate::words::{self, duration};
 
 pub(super) const RULE: Rule = Rule {
@@ -30,14 +31,14 @@ pub(super) const RULE: Rule = Rule {
 const TRIES_MIN: u64 = 10;
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let is_asked = ctx.promises.budgets.recovery_ms.is_some() || ctx.around.recoveries.is_empty();
-    let Some(healed) = ctx.around.all_healed().filter(|_| is_asked) else {
+    let limit_ms = listed_from(ctx, ctx.promises.budgets.recovery_ms);
+    let Some((healed, limit_ms)) = ctx.around.all_healed().zip(limit_ms) else {
         return Cases::default();
     };
     let (progress, mut tally) = (ctx.progress, Tally::new(ctx, RULE));
     let until = progress.first_ok.or(progress.last_try.filter(|_| progress.tries >= TRIES_MIN));
     let took = until.map_or(0, |until| ctx.around.between(healed, until));
-    if ms(took) > ms(ns(ctx.promises.budgets.recovery_ms.unwrap_or(30_000))) {
+    if ms(took) > ms(ns(limit_ms)) {
         tally.add(Case::new(ctx.at(0, None), &[]), took);
     }
     tally.told(move |took| {

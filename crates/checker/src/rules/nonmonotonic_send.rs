@@ -17,6 +17,7 @@ use super::{
 };
 use crate::catalogue::order;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::Slot;
 use crate::facts::suspicions::writes::overtaken;
@@ -73,7 +74,7 @@ fn in_flight(ctx: &Context<'_>, all: &mut Vec<Jump>) {
             let first = |slot, told| table.first_copy((slot, Some(told)));
             let is_unordered = !history.claims.has(Claim::SendOrder);
             let excuse = overtaken(&ctx.promised_to(before))
-                .or_else(|| is_unordered.then_some(Excuse::unspecified(CONCURRENT)))
+                .or_else(|| is_unordered.then_some(Excuse::unspecified(CONCURRENT, Event::Clients)))
                 .or_else(|| {
                     (first(from, at) < first(slot, offset)).then(|| Lookalike::Copy.into())
                 });

@@ -17,6 +17,7 @@ use super::{
 use crate::catalogue::log;
 use crate::cold::Order;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::ends::{behind_a_transaction, former_leader};
 use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
@@ -274,7 +275,17 @@ fn backwards<'a>(
                 && epoch(later) >= epoch(earlier);
             let may_be_stable =
                 figure == 0 && ctx.promises.has_transactions && level(ctx, later).is_none();
-            let excuse = if may_be_stable { behind_a_transaction() } else { former_leader() };
+            // A lower epoch is itself the sign of a leader that was deposed.
+            let is_older = epoch(later).is_some() && epoch(later) < epoch(earlier);
+            let deposed = || {
+                let own = is_older.then_some(Event::Failover(earlier.row, later.row));
+                own.or_else(|| ctx.perhaps_deposed(&later.key, earlier.row, later.row))
+            };
+            let excuse = if may_be_stable {
+                behind_a_transaction()
+            } else {
+                deposed().and_then(former_leader)
+            };
             tally.add(
                 Case::new(ctx.at_named(later.row, &later.key), &[earlier.row, later.row])
                     .about(about)

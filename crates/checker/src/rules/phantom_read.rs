@@ -17,6 +17,7 @@ use super::{
 use crate::catalogue::log;
 use crate::cold::Gather;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, Sign, Slot};
 use crate::observations::{Op, Recorder, peeked, topic_of, unplaced_keys};
@@ -138,7 +139,7 @@ fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
         let is_open =
             |claim: Claim| ctx.history.lacks(claim) || (is_named && !claims.states(claim));
         if is_named && unplaced.contains_key(&record(one)) {
-            Some(Excuse::unspecified(ANYWHERE))
+            Some(Excuse::unspecified(ANYWHERE, Event::Clients))
         } else if !is_written(one.key) && is_open(Claim::AllProducers) {
             Some(Excuse::unless(Claim::AllProducers, ELSEWHERE))
         } else {

@@ -12,6 +12,7 @@ use super::{
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::writes::own_read;
@@ -78,7 +79,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for (Row(i), (is_another, key, slot, offset)) in least(cases) {
         let level = ctx.promises.isolation(ctx.history, i);
         let excuse = own_read(level.unwrap_or(IsolationLevel::ReadCommitted))
-            .or_else(|| is_another.then(|| Excuse::unspecified(ANOTHER)));
+            .or_else(|| is_another.then(|| Excuse::unspecified(ANOTHER, Event::Clients)));
         tally.add(
             Case::new(ctx.at(i, key), &[i]).about(About::Record(slot)).excuse(excuse),
             (i, (key, slot, offset)),

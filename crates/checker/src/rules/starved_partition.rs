@@ -19,7 +19,9 @@ use super::{
 };
 use crate::catalogue::availability;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
+use crate::facts::recovery::{WAIT_MS, listed_from};
 use crate::observations::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
 use crate::report::Example;
 use crate::words::duration;
@@ -234,14 +236,14 @@ impl Walk<'_> {
         // A member that is known to have been told of no rebalance has no partition.
         let moved = |claim: Claim| {
             if ctx.history.claims.states(claim) {
-                Excuse::unspecified(MOVED)
+                Excuse::unspecified(MOVED, Event::Clients)
             } else {
                 Excuse::unless(claim, MOVED)
             }
         };
         let excuse = ctx
             .hides_uncommitted(ctx.index.key(key))
-            .then(|| Excuse::unspecified(OPEN))
+            .then(|| Excuse::unspecified(OPEN, Event::Unrecorded))
             .or_else(|| lacking.map(moved));
         let (at, rows) = (ctx.at(case.rows[2], key), case.rows);
         self.tally.add(Case::new(at, &rows).excuse(excuse).weight(-case.ns), case);
@@ -444,15 +446,14 @@ impl Walk<'_> {
 
 /// For how many nanoseconds a reader may starve with this budget.
 pub(crate) fn delivery_limit(budget_ms: Option<u64>) -> i64 {
-    super::durations::ns(budget_ms.unwrap_or(60_000))
+    super::durations::ns(budget_ms.unwrap_or(WAIT_MS))
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let limit = delivery_limit(ctx.promises.budgets.delivery_ms);
-    let is_asked = ctx.promises.budgets.delivery_ms.is_some() || ctx.around.recoveries.is_empty();
-    if !is_asked || ctx.around.end.is_none_or(|end| end <= limit) {
+    let limit = listed_from(ctx, ctx.promises.budgets.delivery_ms).map(super::durations::ns);
+    let Some(limit) = limit.filter(|limit| ctx.around.end > Some(*limit)) else {
         return Cases::default();
-    }
+    };
     let tally = Tally::new(ctx, RULE);
     let (stands, owned, polls, came) = Default::default();
     let mut named: FxHashMap<String, Vec<KeyId>> = FxHashMap::default();

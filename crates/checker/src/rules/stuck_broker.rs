@@ -9,6 +9,7 @@ use super::durations::{lasting, ns};
 use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::words;
 
@@ -38,7 +39,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let took =
             ctx.history.time(row).zip(around.end).map_or(0, |(from, to)| around.between(from, to));
         let excuse = (took <= ns(ctx.promises.budgets.recovery_ms.unwrap_or(60_000)))
-            .then(|| Excuse::unspecified(TOO_SOON));
+            .then(|| Excuse::unspecified(TOO_SOON, Event::Unrecorded));
         tally.add(Case::new(ctx.at(row, None), &[row]).excuse(excuse), (node, row, took));
     }
     tally.told(|(node, row, took)| {

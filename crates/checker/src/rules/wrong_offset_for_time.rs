@@ -151,8 +151,12 @@ fn passed(
             return None;
         }
         let since = table.sent_at(slot).or_else(|| table.first_read(slot))?;
-        let is_behind = answer.offset.is_none() && ctx.may_be_deposed(&ctx.key(key), since, row);
-        Some((Evidence::Record(offset, ts), is_behind.then(|| Excuse::unspecified(FORMER))))
+        let deposed =
+            answer.offset.is_none().then(|| ctx.deposed(&ctx.key(key), since, row)).flatten();
+        Some((
+            Evidence::Record(offset, ts),
+            deposed.map(|event| Excuse::unspecified(FORMER, event)),
+        ))
     };
     let below = records.get(&key)?.all().below(OFFSET, answer.offset.unwrap_or(i64::MAX));
     wrong(below.at_least(TIMESTAMP, asked).least_that(OFFSET, |record| wrong(record).is_some())?)
@@ -187,7 +191,7 @@ fn beyond(ctx: &Context<'_>, answer: &Answer) -> Option<(Evidence, Option<Excuse
     let reported = ctx.observed().ends.iter().find(is_later).and_then(|ends| {
         let end = ends.figures[0].filter(|_| !table.producers.has_transactions);
         let end = ends.figures[HIGH_WATERMARK].or(end).filter(|end| *end <= offset)?;
-        let has_moved = ctx.may_be_deposed(&name, answer.row, ends.row);
+        let has_moved = ctx.deposed(&name, answer.row, ends.row).is_some();
         (!has_moved).then_some((Evidence::End(end, Some(ends.row)), None))
     });
     reported.or_else(|| {

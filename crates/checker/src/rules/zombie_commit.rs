@@ -13,6 +13,7 @@ use super::{
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::expiry::was_removed;
 use crate::observations::{Accepted, Assignment, Recorder, moves};
@@ -79,7 +80,8 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         // A group that was removed begins with generation 1 again.
         let by = by.filter(|by| !was_removed(ctx, &claim.at, by.row, claim.invoked));
         if let Some(by) = by {
-            let excuse = had_given_up(ctx, claim, given).then(|| Excuse::unspecified(OWN_EPOCH));
+            let excuse = had_given_up(ctx, claim, given)
+                .then(|| Excuse::unspecified(OWN_EPOCH, Event::Clients));
             tally.add(
                 Case::new(ctx.at_named(claim.row, key), &[by.row, claim.row]).excuse(excuse),
                 (claim, by),

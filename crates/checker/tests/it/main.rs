@@ -6,6 +6,7 @@ mod contract;
 mod corpus;
 mod cycles;
 mod diagrams;
+mod events;
 mod exact;
 mod explain;
 mod fuzz;

@@ -13,7 +13,7 @@ pub const NEVER_RECOVERED: Entry = Entry {
     meaning: "All faults were healed, producers kept trying, and none succeeded for a long time or ever.",
     impact: "The cluster does not recover without an operator.",
     how: "Perjury measures the time from the end of the last fault to the next successful send. It reports a time above the declared \
-         budget, or above 30 seconds if there is none.",
+         budget, or above 60 seconds if there is none.",
     causes: &[
         "replicas that never rejoin",
         "an election that cannot complete",

@@ -29,7 +29,7 @@ impl<'a> Wait<'a> {
     }
 
     /// A new client has no request to wait for that was lost, and nobody is convicted by it.
-    pub(super) fn for_new_client(self) -> Self {
+    pub(crate) fn for_new_client(self) -> Self {
         Wait { limit: self.limit / 3, ..self }
     }
 

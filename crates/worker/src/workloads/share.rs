@@ -267,8 +267,29 @@ impl<'s> Member<'s> {
         let (shared, plan) = (self.shared, &self.shared.plan);
         let end = |partition| Some((partition, shared.progress.last_acknowledged(partition)?));
         let mut open = BTreeMap::from_iter((0..plan.topic.partitions).filter_map(end));
-        let (mut wait, mut furthest, mut last) =
-            (Wait::new(shared, Task::Group, stop), BTreeMap::new(), Instant::now());
+        let mut wait = Wait::new(shared, Task::Group, stop);
+        self.receive(&mut open, &mut wait, limits, stop).await?;
+        if open.is_empty() || stop.is_cancelled() {
+            return Ok(None);
+        }
+        let mut stall = wait.stall(open.keys().map(|partition| plan.topic.key(*partition)));
+        stall.has_worked = shared.survivors.group.lock().has_worked;
+        self.rejoin().await?;
+        let mut wait = Wait::new(shared, Task::Group, stop).for_new_client();
+        self.receive(&mut open, &mut wait, limits, stop).await?;
+        stall.new_client_works = Some(open.is_empty());
+        Ok(Some(stall))
+    }
+
+    /// Accepts records until it has had the last one of each `open` partition and no lock is left, or until the wait is over.
+    async fn receive(
+        &mut self,
+        open: &mut BTreeMap<i32, i64>,
+        wait: &mut Wait<'_>,
+        limits: Limits,
+        stop: &CancellationToken,
+    ) -> Result<(), SessionError> {
+        let (plan, mut furthest, mut last) = (&self.shared.plan, BTreeMap::new(), Instant::now());
         let limit = last + limits.lock + Duration::from_millis(plan.final_time_limit_ms);
         let has_locks = |last: Instant| {
             last.elapsed() < limits.lock + SLACK && Instant::now() < limit && !stop.is_cancelled()
@@ -286,9 +307,7 @@ impl<'s> Member<'s> {
                 }
             }
         }
-        let mut stall = wait.stall(open.keys().map(|partition| plan.topic.key(*partition)));
-        stall.has_worked = shared.survivors.group.lock().has_worked;
-        Ok((!open.is_empty()).then_some(stall))
+        Ok(())
     }
 
     fn by_key<'p>(&self, all: impl Iterator<Item = (&'p i32, Value)>) -> Value {

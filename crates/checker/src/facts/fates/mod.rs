@@ -16,6 +16,7 @@
 mod reads;
 
 use super::Context;
+use super::elections::Reach;
 use super::executions::Opinion;
 use super::index::{KeyIndex, Sign, Slot, is_partly_answered};
 use super::losses::{self};
@@ -362,12 +363,16 @@ impl Log<'_> {
             None => self.key.read_beyond(slot),
         };
         let rows = Rows { first: ctx.began(writer), last: seen.unwrap_or(usize::MAX).max(writer) };
-        let needs_election = match proof {
-            Some(Proof::Reads(Some(_)) | Proof::Replaced) => true,
-            Some(Proof::Reads(None) | Proof::FinalRead) => ctx.was_replicated(writer, was_read),
-            Some(Proof::LastValue | Proof::Start(_)) | None => false,
+        let was_replicated = || ctx.was_replicated(writer, was_read);
+        let reach = match proof {
+            Some(Proof::Reads(Some(_)) | Proof::Replaced) => Reach::Record,
+            Some(Proof::Reads(None) | Proof::FinalRead) => {
+                Reach::Record.if_replicated(was_replicated())
+            }
+            Some(Proof::LastValue) => Reach::Log.if_replicated(was_replicated()),
+            Some(Proof::Start(_)) | None => Reach::Log,
         };
-        let is_uncut = needs_election && ctx.is_uncut(self.id, offset, rows);
+        let is_uncut = ctx.is_uncut(self.id, offset, rows, reach);
         Damaged {
             writer,
             was_read,

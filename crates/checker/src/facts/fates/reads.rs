@@ -72,7 +72,7 @@ impl Log<'_> {
         }
         let is_deleted = |by: Option<usize>| match offset.filter(|_| is_shared) {
             Some(at) => ctx.removals().is_cut(id, at.saturating_add(1), by.unwrap_or(usize::MAX)),
-            None => ctx.removals().is_deleted(ctx, id, (slot, None), by),
+            None => ctx.removals().deletion(ctx, id, (slot, None), by).is_some(),
         };
         let start = offset.and_then(|offset| {
             let beyond =

@@ -2,6 +2,7 @@
 
 use super::writes::own_read;
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::questions::Question;
@@ -26,7 +27,7 @@ impl Doubt {
     fn excuse(self) -> Option<Excuse> {
         match self {
             Doubt::Uncommitted => own_read(ReadUncommitted),
-            Doubt::Repeated => Some(Excuse::unspecified(REPEATED)),
+            Doubt::Repeated => Some(Excuse::unspecified(REPEATED, Event::Clients)),
         }
     }
 }

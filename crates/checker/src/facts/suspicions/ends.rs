@@ -2,6 +2,7 @@
 
 use super::{Forms, explained};
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::KeyIndex;
 use crate::observations::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
@@ -34,20 +35,23 @@ pub(crate) fn short_log(
         explained(slice)
     };
     // Asked last, because a verdict that rests on a fault of an unknown name is unknown.
-    let may_be_former = || {
-        ends.figures[LEADER_EPOCH].is_some_and(|epoch| Some(epoch) < newest)
-            || ctx.may_be_deposed(&ends.key, row, ends.row)
+    let deposed = || {
+        let is_older = ends.figures[LEADER_EPOCH].is_some_and(|epoch| Some(epoch) < newest);
+        is_older
+            .then_some(Event::Failover(row, ends.row))
+            .or_else(|| ctx.deposed(&ends.key, row, ends.row))
     };
-    answered(Leader::Current).or_else(|| answered(Leader::Any).filter(|_| may_be_former()))
+    answered(Leader::Current).or_else(|| Some(answered(Leader::Any)?.after(deposed()?)))
 }
 
-/// A client is told less of a log than another one knew before.
-pub(crate) fn former_leader() -> Option<Excuse> {
+/// After this event, a client is told less of a log than another one knew before.
+pub(crate) fn former_leader(deposed: Event) -> Option<Excuse> {
     static FORMS: Forms<1> = Forms::new();
-    FORMS.explained(0, |slice| {
+    let excuse = FORMS.explained(0, |slice| {
         slice.holds(0);
         slice.then(Request::End(ReadUncommitted, Leader::Any, 0));
-    })
+    });
+    excuse.map(|excuse| excuse.after(deposed))
 }
 
 /// For a `read_committed` client a log ends before an acknowledged record, and a transaction may be open there.

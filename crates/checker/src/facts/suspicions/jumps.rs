@@ -1,6 +1,7 @@
 //! A poll does not continue where the one before it ended.
 
 use super::Forms;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use perjury_history::{Claim, IsolationLevel};
 use perjury_spec::Slice;
@@ -63,7 +64,7 @@ fn place(slice: &mut Slice, to: Destination) {
 pub(crate) fn jump(is_skip: bool, meanwhile: Meanwhile) -> Option<Excuse> {
     static FORMS: Forms<512> = Forms::new();
     if meanwhile.has(Between::Share) {
-        return Some(Excuse::by(&[&ACQUISITION]));
+        return Some(Excuse::by(&[&ACQUISITION], Event::Clients));
     }
     FORMS.explained(2 * usize::from(meanwhile.0) + usize::from(is_skip), |slice| {
         slice.holds(LANDING - 1);

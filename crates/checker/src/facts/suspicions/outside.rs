@@ -1,6 +1,7 @@
 //! Cases that a move outside the specification's model explains. No slice can show it, so its precondition is looked up here.
 
 use crate::facts::Context;
+use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::observations::{Fault, Init, Op, writes_count};
 use perjury_spec::moves::{DELETION_UNDONE, FOLLOWER_BEHIND, LOCK_EXPIRY, TRANSACTIONAL_ID_EXPIRY};
@@ -26,21 +27,25 @@ pub(crate) fn undone(ctx: &Context<'_>, deletion: usize, until: usize) -> Option
             && times.is_none_or(|(start, deleted)| start.saturating_sub(deleted) <= WRITTEN_NS)
     };
     let mut foreign = ctx.around.foreign.iter().filter(|f| is_soon(f.row) && f.nodes >= replicas);
-    let is_all = !faults.is_empty() && nodes.len().max(1) >= replicas;
-    (is_all || foreign.any(|fault| ctx.around.may_take_down(fault.effect)))
-        .then(|| Excuse::by(&[&DELETION_UNDONE]))
+    let is_all = nodes.len().max(1) >= replicas;
+    let own = faults.last().filter(|_| is_all).map(|fault| fault.row);
+    let row =
+        own.or_else(|| Some(foreign.find(|fault| ctx.around.may_take_down(fault.effect))?.row))?;
+    Some(Excuse::by(&[&DELETION_UNDONE], Event::Fault(row)))
 }
 
 /// Why the poll of this row may return what a deletion had removed before its consumer came.
 pub(crate) fn deleted_read(ctx: &Context<'_>, deletion: usize, row: usize) -> Option<Excuse> {
     let is_behind = ctx.promises.reads_from_followers()
         && ctx.around.may_have_moved(ctx.history, deletion, row);
-    undone(ctx, deletion, row).or_else(|| is_behind.then(|| Excuse::by(&[&FOLLOWER_BEHIND])))
+    undone(ctx, deletion, row).or_else(|| {
+        is_behind.then(|| Excuse::by(&[&FOLLOWER_BEHIND], Event::Failover(deletion, row)))
+    })
 }
 
 /// A member of a share group printed a record that another one had settled.
 pub(crate) fn late_delivery() -> Excuse {
-    Excuse::by(&[&LOCK_EXPIRY])
+    Excuse::by(&[&LOCK_EXPIRY], Event::Unrecorded)
 }
 
 /// Seven days, Kafka's default.
@@ -67,5 +72,5 @@ pub(crate) fn expired(ctx: &Context<'_>, by: Init, row: usize) -> Option<Excuse>
     let invoked = ctx.invoked(row)?;
     let mut uses = (by.row..invoked).rev().filter(is_used).filter_map(|used| ctx.invoked(used));
     (is_long_ago(by.invoked) && uses.all(is_long_ago))
-        .then(|| Excuse::by(&[&TRANSACTIONAL_ID_EXPIRY]))
+        .then(|| Excuse::by(&[&TRANSACTIONAL_ID_EXPIRY], Event::Limit))
 }
