@@ -29,6 +29,7 @@ test("a scorecard is on the first screen, and leads to the finding", async ({ pa
   const findings = await page.getByTestId(/^finding-/).count();
   await page.setViewportSize({ width: 1280, height: 900 + 40 * findings });
   await expect(page.getByTestId("promise-recovery-time")).toBeInViewport();
+  await expect(page.getByTestId("search")).toContainText("1 round on 1 cluster");
   await shoot(page, "scorecard");
   await expectAccessibleInBoth(page);
   await page.setViewportSize({ width: 390, height: 900 });

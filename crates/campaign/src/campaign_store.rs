@@ -165,7 +165,7 @@ pub struct Campaign {
     pub rerun_interrupted: bool,
     /// Its runs, in execution order.
     pub runs: Vec<CampaignRun>,
-    /// The state of an audit, which adds each run when the one before has ended.
+    /// The state of an audit, which adds each round of runs when the one before has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audit: Option<Box<Audit>>,
 }
@@ -499,17 +499,29 @@ impl CampaignStore {
         Ok(plans.swap_remove(index))
     }
 
-    /// Adds a run. Its plan is saved at once, and counts when the campaign is saved too.
-    pub(crate) fn extend(
-        &self,
-        campaign: &mut Campaign,
-        run: Resolved,
-    ) -> Result<(), CampaignStoreError> {
+    /// Adds the next round of an audit. Its plans are saved at once, and count when the campaign is saved too.
+    pub(crate) fn extend(&self, campaign: &mut Campaign) -> Result<(), CampaignStoreError> {
         let mut plans = self.plans(&campaign.id)?;
         plans.truncate(campaign.runs.len());
-        campaign.runs.push(CampaignRun::queued((plans.len(), &run)));
-        plans.push(run.plan);
+        for run in campaign.audit.as_mut().map(|audit| audit.next(&plans)).unwrap_or_default() {
+            campaign.runs.push(CampaignRun::queued((plans.len(), &run)));
+            plans.push(run.plan);
+        }
         Ok(write_json(&self.path(&campaign.id)?.join("plans.json"), &plans)?)
+    }
+
+    /// The plans of all rounds that the cluster of an audit's run has had up to its own, but for that run. `None` if no audit has it.
+    pub fn rounds_of(&self, run: &RunId) -> Option<Vec<Vec<RunPlan>>> {
+        let is_it = |one: &CampaignRun| one.run.as_ref() == Some(&run.to_string());
+        let (index, campaign) = self
+            .list()
+            .into_iter()
+            .find_map(|one| Some((one.runs.iter().position(is_it)?, one)))?;
+        let plans = self.plans(&campaign.id).ok()?;
+        let others = |runs: std::ops::Range<usize>| {
+            runs.filter(|at| *at != index).filter_map(|at| plans.get(at).cloned()).collect()
+        };
+        Some(campaign.audit?.rounds_up_to(index).into_iter().map(others).collect())
     }
 
     /// Saves its progress. Only the executor does.

@@ -1,16 +1,19 @@
-//! Executes each run in a child process, so that a crashing client library or a lack of memory ends one run and not the
+//! Executes runs in a child process, so that a crashing client library or a lack of memory ends them and not the
 //! service.
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use perjury_run::{Access, MachineClusters, RunPlan};
 use perjury_store::RunDir;
 use std::collections::{BTreeSet, VecDeque};
+use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{Child, Command};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 /// How long a run may take to end its cluster and check what it recorded once it was asked to stop.
@@ -27,24 +30,72 @@ pub trait Executor: Send + Sync + 'static {
     /// # Errors
     /// An error message.
     async fn execute(&self, dir: &RunDir, stop: &CancellationToken) -> Result<(), String>;
+
+    /// Executes the runs of a round side by side. Their cluster may go on running until the next round, or until [`Executor::rest`].
+    ///
+    /// # Errors
+    /// An error message.
+    async fn execute_round(&self, dirs: &[RunDir], stop: &CancellationToken) -> Result<(), String> {
+        for dir in dirs {
+            self.execute(dir, stop).await?;
+        }
+        Ok(())
+    }
+
+    /// Ends whatever the last round has left running.
+    async fn rest(&self) {}
 }
 
 /// Runs `perjury run` as a child. The child exits when its standard input is closed, so that none is left when this process
 /// dies, however it dies.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub struct ProcessExecutor {
     /// The program, usually this one.
-    pub program: PathBuf,
+    program: PathBuf,
     /// The folder that holds the runs.
-    pub store: PathBuf,
+    store: PathBuf,
     /// The clusters of this machine. A store may come from anywhere and hold unreviewed campaigns, so a plan that uses any
     /// other program, file, variable or address is refused.
-    pub clusters: Arc<MachineClusters>,
+    clusters: Arc<MachineClusters>,
     /// What the user of this machine has allowed in addition.
-    pub agreed: BTreeSet<Access>,
+    agreed: BTreeSet<Access>,
+    /// The child that has executed the last round, and waits for another.
+    waiting: Mutex<Option<Running>>,
 }
 
 impl ProcessExecutor {
+    /// One that starts `program` for the runs of `store`, and admits what `clusters` describes or the user has `agreed` to.
+    #[must_use]
+    pub fn new(
+        program: PathBuf,
+        store: PathBuf,
+        clusters: Arc<MachineClusters>,
+        agreed: BTreeSet<Access>,
+    ) -> Self {
+        ProcessExecutor { program, store, clusters, agreed, waiting: Mutex::default() }
+    }
+
+    fn start(&self, arguments: &[&OsStr], output: Stdio) -> Result<Running, String> {
+        let mut child = Command::new(&self.program)
+            .args(["run", "--output", "json", "--store"])
+            .arg(&self.store)
+            .args(arguments)
+            .stdin(Stdio::piped())
+            .stdout(output)
+            .stderr(Stdio::piped())
+            // The service forwards a Ctrl-C from its terminal itself.
+            .process_group(0)
+            .kill_on_drop(true)
+            .spawn()
+            .map_err(|e| format!("cannot start {}: {e}", self.program.display()))?;
+        let said =
+            child.stderr.take().map(|stderr| tokio::spawn(last_lines(BufReader::new(stderr))));
+        let answers = child.stdout.take().map(|stdout| BufReader::new(stdout).lines());
+        // Waiting would close it, and its end tells the child that this service is gone.
+        let lifeline = child.stdin.take();
+        Ok(Running { child, lifeline, answers, said })
+    }
+
     fn admit(&self, dir: &RunDir) -> Result<(), String> {
         let plan = dir.plan().map_err(|e| e.to_string())?.unwrap_or_default();
         let plan: RunPlan = serde_json::from_value(plan)
@@ -57,47 +108,72 @@ impl ProcessExecutor {
 impl Executor for ProcessExecutor {
     async fn execute(&self, dir: &RunDir, stop: &CancellationToken) -> Result<(), String> {
         self.admit(dir)?;
-        let mut child = Command::new(&self.program)
-            .args(["run", "--until-stdin-closes", "--output", "json"])
-            .arg("--store")
-            .arg(&self.store)
-            .arg("--plan")
-            .arg(dir.plan_path())
-            .arg("--into")
-            .arg(dir.id().to_string())
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(Stdio::piped())
-            // The service forwards a Ctrl-C from its terminal itself.
-            .process_group(0)
-            .kill_on_drop(true)
-            .spawn()
-            .map_err(|e| format!("cannot start {}: {e}", self.program.display()))?;
-        let lines =
-            child.stderr.take().map(|stderr| tokio::spawn(last_lines(BufReader::new(stderr))));
-        // Waiting would close it, and its end tells the run that this service is gone.
-        let lifeline = child.stdin.take();
-        let ended_by_itself = tokio::select! {
-            status = child.wait() => Some(status),
-            () = stop.cancelled() => None,
+        let (plan, id) = (dir.plan_path(), dir.id().to_string());
+        let arguments = [
+            "--until-stdin-closes".as_ref(),
+            "--plan".as_ref(),
+            plan.as_os_str(),
+            "--into".as_ref(),
+            id.as_ref(),
+        ];
+        let mut running = self.start(&arguments, Stdio::null())?;
+        stop.run_until_cancelled(running.child.wait()).await;
+        running.end().await
+    }
+
+    async fn execute_round(&self, dirs: &[RunDir], stop: &CancellationToken) -> Result<(), String> {
+        dirs.iter().try_for_each(|dir| self.admit(dir))?;
+        let waiting = self.waiting.lock().take();
+        let mut running = waiting
+            .map_or_else(|| self.start(&["--rounds-from-stdin".as_ref()], Stdio::piped()), Ok)?;
+        let Some(answer) = stop.run_until_cancelled(running.ask(dirs)).await.flatten() else {
+            return running.end().await;
         };
-        drop(lifeline);
-        let status = match ended_by_itself {
-            Some(status) => status,
-            None => ended(&mut child).await,
-        };
-        let status = status.map_err(|e| format!("cannot wait for the run: {e}"))?;
-        let said = match lines {
-            Some(lines) => lines.await.unwrap_or_default(),
-            None => VecDeque::new(),
+        *self.waiting.lock() = Some(running);
+        if answer.is_empty() { Ok(()) } else { Err(answer) }
+    }
+
+    async fn rest(&self) {
+        let waiting = self.waiting.lock().take();
+        if let Some(running) = waiting
+            && let Err(why) = running.end().await
+        {
+            tracing::warn!(why, "the cluster of an audit did not end well");
+        }
+    }
+}
+
+/// A child and its pipes.
+#[derive(Debug)]
+struct Running {
+    child: Child,
+    lifeline: Option<ChildStdin>,
+    answers: Option<Lines<BufReader<ChildStdout>>>,
+    /// The last lines on its standard error.
+    said: Option<JoinHandle<VecDeque<String>>>,
+}
+
+impl Running {
+    /// Names the runs of a round in one line. When they have ended it answers with one, which is empty or says what went wrong.
+    async fn ask(&mut self, dirs: &[RunDir]) -> Option<String> {
+        let ids = Vec::from_iter(dirs.iter().map(|dir| dir.id().to_string()));
+        self.lifeline.as_mut()?.write_all(format!("{}\n", ids.join(" ")).as_bytes()).await.ok()?;
+        self.answers.as_mut()?.next_line().await.ok()?
+    }
+
+    /// Tells it to stop, and waits until it has.
+    async fn end(mut self) -> Result<(), String> {
+        drop(self.lifeline);
+        let status =
+            ended(&mut self.child).await.map_err(|e| format!("cannot wait for the run: {e}"))?;
+        let said: Vec<String> = match self.said {
+            Some(lines) => lines.await.unwrap_or_default().into(),
+            None => Vec::new(),
         };
         // 0, 1 and 2 are verdicts; anything else is a run that failed.
         match status.code() {
             Some(0..=2) => Ok(()),
-            Some(code) => {
-                let said: Vec<String> = said.into();
-                Err(format!("perjury run ended with code {code}: {}", said.join(" | ")))
-            }
+            Some(code) => Err(format!("perjury run ended with code {code}: {}", said.join(" | "))),
             None => Err(format!("perjury run was ended by a signal ({status})")),
         }
     }

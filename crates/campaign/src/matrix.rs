@@ -259,9 +259,7 @@ impl CampaignPlan {
                 }
                 _ => Err("an audit has one seed, and neither a matrix nor repeats".to_owned()),
             };
-            return first
-                .map(|run| vec![run])
-                .map_err(|why| vec![PlanError::new("audit", why, "")]);
+            return first.map_err(|why| vec![PlanError::new("audit", why, "")]);
         }
         self.fits(&axes, seeds.len()).map_err(|e| vec![e])?;
         let cells = self.cells(&axes);

@@ -93,7 +93,7 @@ impl Queue {
         let _ = self.changes.send(change);
     }
 
-    /// Executes campaigns, oldest first, one run at a time, until `stop` is cancelled. Waits while another process
+    /// Executes campaigns, oldest first, one run or round at a time, until `stop` is cancelled. Waits while another process
     /// executes campaigns of this store.
     ///
     /// # Errors
@@ -115,10 +115,26 @@ impl Queue {
             }
         };
         self.recover(stop).await?;
-        let mut over = BTreeSet::new();
+        let worked = self.execute_all(stop, until).await;
+        self.executor.rest().await;
+        worked
+    }
+
+    async fn execute_all(
+        &self,
+        stop: &CancellationToken,
+        until: &Until,
+    ) -> Result<(), CampaignStoreError> {
+        let (mut over, mut last) = (BTreeSet::new(), None);
         while !stop.is_cancelled() {
-            if let Some((campaign, index)) = self.next(&mut over)? {
-                self.one(campaign, index, stop).await?;
+            let next = self.next(&mut over)?;
+            // Only the next round of the same audit may find a cluster running.
+            let id = next.as_ref().map(|(campaign, _)| campaign.id.clone());
+            if std::mem::replace(&mut last, id) != last {
+                self.executor.rest().await;
+            }
+            if let Some((campaign, runs)) = next {
+                self.execute(campaign, &runs, stop).await?;
                 continue;
             }
             if self.is_reached(until) {
@@ -165,18 +181,18 @@ impl Queue {
                 let ending = self.ending(&dir, "the server stopped during the run").await;
                 let again = campaign.rerun_interrupted;
                 note(&mut campaign.runs[index], ending, again);
-                self.advance(&mut campaign, &dir, None)?;
             }
+            self.advance(&mut campaign, None)?;
             self.update(&mut campaign)?;
         }
         Ok(())
     }
 
-    /// The next run to make. Campaigns in `over` are not read again.
+    /// The next run to make, or all of an audit's round. Campaigns in `over` are not read again.
     fn next(
         &self,
         over: &mut BTreeSet<String>,
-    ) -> Result<Option<(Campaign, usize)>, CampaignStoreError> {
+    ) -> Result<Option<(Campaign, Vec<usize>)>, CampaignStoreError> {
         let mut campaigns = self.campaigns.list_where(|id| !over.contains(id));
         campaigns.reverse();
         for mut campaign in campaigns {
@@ -190,73 +206,104 @@ impl Queue {
             if self.campaigns.requested_state(&campaign.id) != RequestedState::Run {
                 continue;
             }
-            let queued = campaign.runs.iter().position(|r| r.state == RunState::Queued);
-            if let Some(index) = queued {
-                return Ok(Some((campaign, index)));
+            let queued =
+                campaign.runs.iter().filter(|r| r.state == RunState::Queued).map(|r| r.index);
+            let runs =
+                Vec::from_iter(queued.take(if campaign.audit.is_some() { usize::MAX } else { 1 }));
+            if !runs.is_empty() {
+                return Ok(Some((campaign, runs)));
             }
         }
         Ok(None)
     }
 
-    /// Executes one run, from the choice of its directory to its end.
-    async fn one(
+    /// Chooses and creates the directories of these runs.
+    fn begin(
+        &self,
+        campaign: &mut Campaign,
+        runs: &[usize],
+    ) -> Result<Vec<RunDir>, CampaignStoreError> {
+        let (store, started) = (self.campaigns.store(), Utc::now());
+        let mut chosen = Vec::new();
+        for &index in runs {
+            let id = store.free_id(&campaign.runs[index].name, started)?;
+            campaign.runs[index].state = RunState::Running;
+            campaign.runs[index].run = Some(id.to_string());
+            chosen.push((id, self.campaigns.plan(&campaign.id, index)?));
+        }
+        self.update(campaign)?;
+        let create = |(id, plan)| {
+            let dir = store.create_exactly(&id, started)?;
+            dir.write_plan(&plan)?;
+            self.notify(Change::Run(id.to_string()));
+            Ok(dir)
+        };
+        chosen.into_iter().map(create).collect()
+    }
+
+    /// Executes one run or one round, from the choice of its directories to its end.
+    async fn execute(
         &self,
         mut campaign: Campaign,
-        index: usize,
+        runs: &[usize],
         stop: &CancellationToken,
     ) -> Result<(), CampaignStoreError> {
-        let store = self.campaigns.store();
-        let plan = self.campaigns.plan(&campaign.id, index)?;
-        let (started, began) = (Utc::now(), Instant::now());
-        let id = store.free_id(&campaign.runs[index].name, started)?;
-        campaign.runs[index].state = RunState::Running;
-        campaign.runs[index].run = Some(id.to_string());
-        self.update(&mut campaign)?;
-        let dir = store.create_exactly(&id, started)?;
-        dir.write_plan(&plan)?;
-        self.notify(Change::Run(id.to_string()));
+        let began = Instant::now();
+        let dirs = self.begin(&mut campaign, runs)?;
         let halt = stop.child_token();
+        let patience = campaign.audit.as_ref().map(|audit| audit.patience());
+        let is_overdue = || patience.is_some_and(|patience| began.elapsed() > patience);
         let made = {
-            let making = self.executor.execute(&dir, &halt);
-            tokio::pin!(making);
+            let mut making = match &dirs[..] {
+                [only] if campaign.audit.is_none() => self.executor.execute(only, &halt),
+                _ => self.executor.execute_round(&dirs, &halt),
+            };
             loop {
                 tokio::select! {
                     made = &mut making => break made,
                     () = tokio::time::sleep(LOOK_INTERVAL) => {
-                        if self.campaigns.requested_state(&campaign.id) == RequestedState::Cancel {
+                        if is_overdue() || self.campaigns.requested_state(&campaign.id) == RequestedState::Cancel {
                             halt.cancel();
                         }
                     }
                 }
             }
         };
-        self.notify(Change::Run(id.to_string()));
+        dirs.iter().for_each(|dir| self.notify(Change::Run(dir.id().to_string())));
         if stop.is_cancelled() {
-            // The run counts as one that the end of the service cut short: the next executor finishes it.
+            // The runs count as cut short by the end of the service: the next executor finishes them.
             return Ok(());
         }
         let why = match &made {
+            _ if is_overdue() => "the audit's time ran out",
             Err(why) => why.as_str(),
             Ok(()) if halt.is_cancelled() => "the campaign was cancelled",
             Ok(()) => "the run ended without saying why",
         };
-        let ending = self.ending(&dir, why).await;
-        note(&mut campaign.runs[index], ending, false);
-        self.advance(&mut campaign, &dir, Some(began.elapsed()))?;
+        for (index, dir) in runs.iter().zip(&dirs) {
+            note(&mut campaign.runs[*index], self.ending(dir, why).await, false);
+        }
+        self.advance(&mut campaign, Some(began.elapsed()))?;
         self.update(&mut campaign)
     }
 
-    /// Lets an audit learn from its last run, which is in `dir`, and choose the next.
+    /// Once all runs of an audit's round have ended, lets it learn from them and choose the next.
     fn advance(
         &self,
         campaign: &mut Campaign,
-        dir: &RunDir,
         took: Option<Duration>,
     ) -> Result<(), CampaignStoreError> {
-        let ended = campaign.runs.last().filter(|run| run.state != RunState::Queued);
-        let (Some(audit), Some(run)) = (&mut campaign.audit, ended) else { return Ok(()) };
-        audit.learn(dir, run.problem.as_deref(), took);
-        audit.next().map_or(Ok(()), |run| self.campaigns.extend(campaign, run))
+        let Some(audit) = &mut campaign.audit else { return Ok(()) };
+        let runs = campaign.runs.get(audit.open_runs()).unwrap_or_default();
+        let ended = runs.iter().map(|run| {
+            let dir = self.campaigns.store().run_dir(&chosen(run)?).ok()?;
+            (run.state != RunState::Queued).then_some((dir, run.problem.as_deref()))
+        });
+        let Some(ended) = ended.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty()) else {
+            return Ok(());
+        };
+        audit.learn(&ended, took);
+        self.campaigns.extend(campaign)
     }
 
     async fn ending(&self, dir: &RunDir, why: &str) -> RunEnd {

@@ -5,7 +5,7 @@ use crate::style::{
     self, AMBER, BOLD, COLUMNS, CYAN, GREEN, PLAIN, RED, capital, printable, wrapped,
 };
 use anstyle::Style;
-use perjury_campaign::audit::{Effort, Row, Scorecard, Standing};
+use perjury_campaign::audit::{Effort, Repetition, Row, Scorecard, Standing};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
@@ -86,6 +86,10 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
     lines.push(String::new());
     let spent = style::span(Duration::from_millis(card.spent_ms));
     lines.push(format!("{BOLD}Tried{BOLD:#}    {} in {spent}", card.effort));
+    if let Some(search) = &card.search {
+        let text = wrapped(&search.summary, COLUMNS - LABEL).join(&format!("\n{:LABEL$}", ""));
+        lines.push(format!("{BOLD}Search{BOLD:#}   {text}"));
+    }
     lines.push(format!(
         "{BOLD}Page{BOLD:#}     perjury audit --show {} --store {} -o html > scorecard.html",
         card.id,
@@ -103,13 +107,17 @@ fn findings(card: &Scorecard, store: &Path) -> Vec<String> {
             if told.insert(bug) { bug } else { "This is another form of the published bug above." }
         });
         let text = format!(
-            "{}. {}",
+            "{}. {} {}",
             breach.heading(),
-            published.or(breach.cause.as_deref()).unwrap_or_default()
+            published.or(breach.cause.as_deref()).unwrap_or_default(),
+            breach.repetition.and_then(Repetition::sentence).unwrap_or_default()
         );
         lines.extend(
             wrapped(&text, COLUMNS - LABEL).iter().map(|line| format!("{:LABEL$}{line}", "")),
         );
+        if let Some(repetition) = breach.repetition.filter(|_| breach.published.is_none()) {
+            lines.push(format!("{:LABEL$}{} {}", "", repetition.command(), printable(&run)));
+        }
     }
     lines
 }

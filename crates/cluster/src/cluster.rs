@@ -13,7 +13,7 @@ use crate::observer::{Observer, SharedView, bounded_interval};
 use crate::probe::{self, ClusterMetadata, KafkaProbe, MetadataProbe, NewTopic, ProbeError};
 use crate::proxy::Tripwire;
 use crate::targets::Target;
-use crate::view::ClusterView;
+use crate::view::{ClusterView, isr_changed, leader_changed};
 use crate::witness::{FaultWitness, PortObservation};
 use parking_lot::Mutex;
 use perjury_history::note::{FormationStep, NodeProgress};
@@ -312,6 +312,14 @@ impl Cluster {
     #[must_use]
     pub fn metadata(&self) -> ClusterMetadata {
         self.view.with(|view| view.metadata())
+    }
+
+    /// The leaders and in-sync replicas of Kafka's own topics, as the observations that a later subscriber has missed.
+    #[must_use]
+    pub fn coordinators_so_far(&self) -> Vec<Observation> {
+        let partitions = self.metadata().partitions;
+        let internal = partitions.iter().filter(|one| one.topic.starts_with("__"));
+        internal.flat_map(|one| [leader_changed(None, one), isr_changed(one)]).collect()
     }
 
     /// The nodes that have a role at this moment, as [`Target::resolve`].

@@ -3,7 +3,7 @@
 use crate::cluster::Cluster;
 use crate::events::Observation;
 use crate::node::NodeId;
-use crate::proxy::Hold;
+use crate::proxy::{ClientId, Hold};
 use crate::trigger::Trigger;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,11 +20,12 @@ pub struct Fired {
 }
 
 impl Cluster {
-    /// Waits for the next such event, which may never come. Elections and in-sync replicas are those of `topic`.
-    pub async fn next(&self, trigger: Trigger, topic: &str) -> Fired {
+    /// Waits for the next such event, which may never come. Elections and in-sync replicas are those of `topic`, and
+    /// requests those of `client`, if one is named.
+    pub async fn next(&self, trigger: Trigger, topic: &str, client: Option<ClientId>) -> Fired {
         if trigger.is_on_the_wire() {
             let Some(tripwire) = self.tripwire() else { return std::future::pending().await };
-            let (node, hold) = tripwire.next(trigger).await;
+            let (node, hold) = tripwire.next(trigger, client).await;
             return Fired { node, partition: None, hold: Some(hold) };
         }
         let mut notes = self.events();

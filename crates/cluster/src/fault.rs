@@ -1,5 +1,6 @@
 //! The settings of faults and their observed effects.
 
+use crate::proxy::ClientId;
 pub use perjury_history::{FaultDomain, FaultType as FaultKind};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -33,6 +34,9 @@ pub struct FaultSettings {
     pub recover_ms: Option<u64>,
     /// A number that the caller derived from its seed, for choices such as which bit.
     pub pick: u64,
+    /// The faults of one API: the only clients that are hit, where several workloads share the cluster.
+    #[serde(skip)]
+    pub client: Option<ClientId>,
 }
 
 impl Default for FaultSettings {
@@ -49,6 +53,7 @@ impl Default for FaultSettings {
             skew_ms: 60_000,
             recover_ms: None,
             pick: 0,
+            client: None,
         }
     }
 }

@@ -330,7 +330,7 @@ impl ClusterView {
     }
 }
 
-fn leader_changed(from: Option<NodeId>, now: &PartitionMetadata) -> Observation {
+pub(crate) fn leader_changed(from: Option<NodeId>, now: &PartitionMetadata) -> Observation {
     Observation::Leader(LeaderChange {
         topic: now.topic.clone(),
         partition: now.partition,
@@ -340,7 +340,7 @@ fn leader_changed(from: Option<NodeId>, now: &PartitionMetadata) -> Observation 
     })
 }
 
-fn isr_changed(now: &PartitionMetadata) -> Observation {
+pub(crate) fn isr_changed(now: &PartitionMetadata) -> Observation {
     let isr = now.isr.iter().map(|node| node.0).collect();
     Observation::Isr { topic: now.topic.clone(), partition: now.partition, isr }
 }

@@ -1,38 +1,35 @@
-//! Executes one plan.
+//! Executes plans: one, or those of a round side by side.
 
 use crate::application;
 use crate::attached;
-use crate::clusters::Clusters;
-use crate::command_line::command_line;
 use crate::console::{Console, Phase};
+use crate::header::header;
 use crate::hidden_bugs::hidden_bugs;
 use crate::judge::{CheckConfig, with_reason};
 use crate::judge_run::{JudgeError, judge_run, memory_limit};
-use crate::live_verdict::{self, First};
+use crate::live_verdict::First;
+use crate::living::{Living, Start};
 use crate::phases;
 use crate::phases::Run;
 use crate::plan::RunPlan;
-use crate::preflight::prepare;
+use crate::preflight::{admit, prepare};
 use crate::stop::Stop;
 use crate::topics;
 use crate::watch::Watcher;
-use chrono::{SecondsFormat, Utc};
+use chrono::Utc;
 use perjury_checker::{Report, Verdict};
-use perjury_cluster::ClusterOptions;
-use perjury_cluster::{Cluster, Driver, FormationError, GuardCommand, RunContext, TopicError};
-use perjury_history::claims::CLAIMS;
+use perjury_cluster::{Cluster, FormationError, GuardCommand, RunContext, TopicError};
 use perjury_history::note::RunNote;
-use perjury_history::{Claim, Header};
 use perjury_store::{RunDir, RunId, Store, StoreError};
 use perjury_worker::driver::ClientDriver;
 use perjury_worker::recorder::{Draft, Recorder, RecorderError, SEGMENT_BYTES};
 use perjury_worker::session::SessionError;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
 
 /// Why a run produced no report.
 #[derive(Debug, thiserror::Error)]
@@ -75,7 +72,7 @@ pub struct Finished {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Interruption {
     #[error("{0}")]
-    Formation(Box<FormationError>),
+    Formation(Arc<FormationError>),
     #[error(transparent)]
     Topic(#[from] TopicError),
     #[error(transparent)]
@@ -133,6 +130,48 @@ pub(crate) struct Means<'a> {
     pub(crate) watcher: Option<&'a Watcher>,
 }
 
+/// A run that has its directory.
+pub(crate) struct Begun {
+    plan: RunPlan,
+    dir: RunDir,
+    _obeying: AbortOnDropHandle<()>,
+}
+
+impl Begun {
+    /// Notes why it has nothing to report.
+    fn give_up(&self, error: RunError) -> RunError {
+        let why = error.to_string().replace('\n', "; ");
+        self.dir.mark_interrupted(Utc::now(), &why).err().map_or(error, RunError::Store)
+    }
+}
+
+/// Validates a plan, and stores it in the directory of its run.
+pub(crate) fn begin(
+    plan: &RunPlan,
+    store: &Store,
+    into: Option<&RunId>,
+    means: Means<'_>,
+) -> Result<Begun, RunError> {
+    plan.validate().and_then(|()| plan.validate_triggers()).map_err(RunError::Plan)?;
+    if plan.watch.is_some() && means.watcher.is_none() {
+        return Err(RunError::Plan("this is the plan of a watch, which injects nothing that could be repeated: start `perjury watch` again".into()));
+    }
+    let (mut plan, started) = (plan.clone(), Utc::now());
+    plan.name_topic(&format!("-{:x}", started.timestamp_millis()));
+    plan.round.iter_mut().for_each(|round| round.data_in = None);
+    let dir = match into {
+        Some(id) => store.claim(id, started)?,
+        None => store.create_run(&plan.name, started)?,
+    };
+    let _obeying = means.stop.on_request(dir.clone());
+    dir.write_plan(&plan.masked())?;
+    means.console.print(&format!("run     {}", dir.path().display()));
+    if plan.watch.is_none() {
+        means.console.print(&format!("seed    {}", plan.worker.seed));
+    }
+    Ok(Begun { plan, dir, _obeying })
+}
+
 pub(crate) async fn execute(
     plan: &RunPlan,
     store: &Store,
@@ -140,115 +179,166 @@ pub(crate) async fn execute(
     means: Means<'_>,
 ) -> Result<Finished, RunError> {
     let Means { this, check_config, stop, console, .. } = means;
-    plan.validate().and_then(|()| plan.validate_triggers()).map_err(RunError::Plan)?;
-    if plan.watch.is_some() && means.watcher.is_none() {
-        return Err(RunError::Plan("this is the plan of a watch, which injects nothing that could be repeated: start `perjury watch` again".into()));
-    }
-    // Read together: the header's wall-clock start is the moment at which the history's time is zero.
-    let (origin, started) = (Instant::now(), Utc::now());
-    let mut plan = plan.clone();
-    plan.name_topic(&format!("-{:x}", started.timestamp_millis()));
-    let dir = match into {
-        Some(id) => store.claim(id, started)?,
-        None => store.create_run(&plan.name, started)?,
-    };
-    let _obeying = stop.on_request(dir.clone());
-    dir.write_plan(&plan.masked())?;
-    console.print(&format!("run     {}", dir.path().display()));
-    if plan.watch.is_none() {
-        console.print(&format!("seed    {}", plan.worker.seed));
-    }
+    let start = Start::now();
+    let begun = begin(plan, store, into, means)?;
+    let Begun { plan, dir, .. } = &begun;
     let Some(app) = &plan.application else {
-        return test_cluster(plan, (dir, origin, started), means).await;
+        let only = test_cluster(vec![begun], start, None, means).await?.pop();
+        return only.unwrap_or_else(|| Err(RunError::Plan("there is nothing to run".into())));
     };
-    let recorded = application::record((&plan, app), (&dir, origin, started), this, stop, console);
+    let recorded =
+        application::record((plan, app), (dir, start.origin, start.at), this, stop, console);
     if let Err(error) = recorded.await {
         dir.mark_interrupted(Utc::now(), &error.to_string())?;
         return Err(error);
     }
     let cut = stop.early.is_cancelled().then_some(Interruption::Interrupted);
-    finish(&plan, dir, cut, check_config, origin.elapsed().as_millis(), console).await
+    finish(plan, dir.clone(), cut, check_config, start.origin.elapsed().as_millis(), console).await
 }
 
-async fn test_cluster(
-    mut plan: RunPlan,
-    (dir, origin, started): (RunDir, Instant, chrono::DateTime<Utc>),
+/// Records and judges runs that go on side by side. They use the cluster in `kept` if there is one, and leave theirs there if it is
+/// fit for more.
+pub(crate) async fn test_cluster(
+    mut all: Vec<Begun>,
+    start: Start,
+    mut kept: Option<&mut Option<Living>>,
     means: Means<'_>,
-) -> Result<Finished, RunError> {
-    let Means { this, check_config, stop, console, .. } = means;
-    for note in crate::preflight::warnings(&plan) {
-        console.print(&format!("note    {note}"));
-    }
-    let context = RunContext::new(dir.path().into(), origin)
-        .with_guard(GuardCommand { program: this.into(), args: vec!["guard".into()] })
-        .with_placement(plan.cluster.placement);
+) -> Result<Vec<Result<Finished, RunError>>, RunError> {
+    let Means { check_config, stop, console, .. } = means;
+    let (began, earlier) = (Instant::now(), kept.as_mut().and_then(|kept| kept.take()));
+    let is_formed = earlier.is_some();
     let prepared = tokio::select! {
         biased;
-        prepared = with_clients(&mut plan, this, context, console) => prepared,
+        prepared = prepare_all(&mut all, earlier, start, means) => prepared,
         () = stop.early.cancelled() => Err(RunError::Preflight("it was interrupted before the cluster was found".into())),
     };
-    let ((driver, options), clients) = match prepared {
-        Ok(prepared) => prepared,
-        Err(error) => {
-            dir.mark_interrupted(Utc::now(), &error.to_string().replace('\n', "; "))?;
-            return Err(error);
+    let (living, clients) =
+        prepared.map_err(|error| all.iter().fold(error, |error, one| one.give_up(error)))?;
+    let (mut runs, mut results) = (Vec::new(), Vec::new());
+    for (begun, clients) in all.iter().zip(clients) {
+        match clients {
+            Ok(clients) => runs.push(open_history(begun, clients, &living)?),
+            Err(error) => results.push(Err(begun.give_up(error))),
         }
-    };
-    let plan = &plan;
-    if plan.cluster.outlives_runs() || plan.cluster.is_found() {
-        driver.events().keep_to_topics(&plan.worker.topic.topic);
     }
-    topics::note(plan, &dir)?;
-    let header = header(&plan.masked(), started, driver.as_ref(), clients.as_deref());
-    let recorder = Recorder::create(&dir.history_path(), &header, origin)?;
-    let recorder = recorder.with_threads(plan.worker.concurrency);
-    let recorder = Arc::new(recorder.with_segments(segment_bytes()));
-    let probe = Arc::clone(&options.probe);
-    let cluster = Arc::new(Cluster::new(driver, options));
-    let first = First { ends_the_run: plan.fail_fast, ..First::default() };
-    let history = dir.history_path();
-    let cut = tokio::select! {
-        outcome = phases::record(Run { plan, cluster: &cluster, recorder: &recorder, clients, first: &first, means }) => outcome.err(),
-        () = live_verdict::follow(&history, &recorder, &first, console), if plan.watch.is_none() => None,
-    };
+    let mut cuts = phases::record(&living, is_formed, &runs, means).await;
     console.progress(&Phase::named("ending the run"));
-    if plan.survey
-        && let Err(error) = crate::survey::take(plan, &cluster, &dir).await
-    {
-        tracing::warn!(%error, "cannot note what the cluster supports");
+    for run in runs.iter().filter(|run| run.plan.survey) {
+        if let Err(error) = crate::survey::take(run.plan, &living.cluster, run.dir).await {
+            tracing::warn!(%error, "cannot note what the cluster supports");
+        }
     }
-    let bootstrap = cluster.driver().bootstrap_servers();
-    cluster.shutdown().await;
-    if let Some(cut) = &cut {
-        note_cut(&recorder, cut, console);
+    let (bootstrap, probe) = (living.cluster.driver().bootstrap_servers(), living.probe.clone());
+    // The driver of a cluster that was there before follows only the topics that it was made for.
+    let is_fit = cuts.iter().all(Option::is_none) && !living.plan.outlives_runs();
+    match kept.filter(|_| is_fit) {
+        Some(kept) => *kept = Some(living),
+        None => living.cluster.shutdown().await,
     }
-    let cut = cut.or(recorder.sync().err().map(Interruption::Recorder));
-    let recorded_ms = origin.elapsed().as_millis();
-    let packing = recorder.clone();
-    tokio::task::spawn_blocking(move || packing.finish()).await?;
-    let finished = finish(plan, dir, cut, check_config, recorded_ms, console).await?;
-    topics::clear(
-        plan,
-        &finished.dir,
-        (&bootstrap, probe.as_ref()),
-        finished.report.verdict,
-        console,
-    )
-    .await;
-    Ok(finished)
+    let recorded_ms = began.elapsed().as_millis();
+    for (run, cut) in runs.iter().zip(&mut cuts) {
+        let cut = close_history(&run.recorder, cut.take(), console).await?;
+        let finished =
+            finish(run.plan, run.dir.clone(), cut, check_config, recorded_ms, console).await;
+        if let Ok(Finished { dir, report, .. }) = &finished {
+            topics::clear(run.plan, dir, (&bootstrap, probe.as_ref()), report.verdict, console)
+                .await;
+        }
+        results.push(finished);
+    }
+    Ok(results)
 }
 
-/// The cluster's driver, and that of the clients if they have one.
-async fn with_clients(
-    plan: &mut RunPlan,
-    this: &Path,
-    context: RunContext,
+/// The driver of a run's clients if they have one, or why it does not start.
+type Clients = Result<Option<Arc<ClientDriver>>, RunError>;
+
+/// The cluster, which may be an `earlier` one, and the clients of each run. At least one run has them.
+async fn prepare_all(
+    all: &mut [Begun],
+    earlier: Option<Living>,
+    start: Start,
+    means: Means<'_>,
+) -> Result<(Living, Vec<Clients>), RunError> {
+    let (console, mut clients) = (means.console, Vec::new());
+    for Begun { plan, .. } in &*all {
+        for note in crate::preflight::warnings(plan) {
+            console.print(&format!("note    {note}"));
+        }
+        let driver = ClientDriver::of(&plan.worker, &|text| console.print(text)).await;
+        clients.push(driver.map_err(|error| RunError::Preflight(error.to_string())));
+    }
+    if clients.iter().all(Result::is_err) {
+        clients.pop().transpose()?;
+    }
+    let is_new = earlier.is_none();
+    let living = match earlier {
+        Some(living) => living,
+        None => new_cluster(all, start, means).await?,
+    };
+    let threads: u32 = all.iter().map(|one| one.plan.worker.concurrency).sum();
+    for (at, Begun { plan, dir, .. }) in all.iter_mut().enumerate() {
+        let others = threads - plan.worker.concurrency;
+        admit(plan, living.cluster.driver().as_ref(), is_new && at == 0, others).await?;
+        if let Some(round) = plan.round.as_mut().filter(|_| dir.id() != living.host.id()) {
+            round.data_in = Some(living.host.id().to_string());
+        }
+    }
+    Ok((living, clients))
+}
+
+/// A cluster for these runs, with its nodes in the directory of the first. It is not formed yet.
+async fn new_cluster(all: &[Begun], start: Start, means: Means<'_>) -> Result<Living, RunError> {
+    let Begun { plan, dir, .. } =
+        all.first().ok_or_else(|| RunError::Plan("there is nothing to run".into()))?;
+    let context = RunContext::new(dir.path().into(), start.origin)
+        .with_guard(GuardCommand { program: means.this.into(), args: vec!["guard".into()] })
+        .with_placement(plan.cluster.placement);
+    let plans = Vec::from_iter(all.iter().map(|one| &one.plan));
+    let (driver, options) = prepare((plan, &plans), means.this, context, means.console).await?;
+    if plan.cluster.outlives_runs() || plan.cluster.is_found() {
+        let of_all = plan
+            .round
+            .as_ref()
+            .and(plan.cluster.topic_prefix.as_ref())
+            .map(|prefix| format!("{prefix}-"));
+        driver.events().keep_to_topics(of_all.as_ref().unwrap_or(&plan.worker.topic.topic));
+    }
+    let probe = Arc::clone(&options.probe);
+    let cluster = Arc::new(Cluster::new(driver, options));
+    Ok(Living { cluster, probe, plan: plan.cluster.clone(), host: dir.clone(), start })
+}
+
+fn open_history<'a>(
+    Begun { plan, dir, .. }: &'a Begun,
+    clients: Option<Arc<ClientDriver>>,
+    living: &Living,
+) -> Result<Run<'a>, RunError> {
+    topics::note(plan, dir)?;
+    let header = header(
+        &plan.masked(),
+        living.start.at,
+        living.cluster.driver().as_ref(),
+        clients.as_deref(),
+    );
+    let recorder = Recorder::create(&dir.history_path(), &header, living.start.origin)?;
+    let recorder = recorder.with_threads(plan.worker.concurrency).with_segments(segment_bytes());
+    let first = First { ends_the_run: plan.fail_fast, ..First::default() };
+    Ok(Run { plan, dir, recorder: Arc::new(recorder), clients, first })
+}
+
+/// Ends a history with the reason why it was cut short, and returns that.
+async fn close_history(
+    recorder: &Arc<Recorder>,
+    cut: Option<Interruption>,
     console: &dyn Console,
-) -> Result<((Arc<dyn Driver>, ClusterOptions), Option<Arc<ClientDriver>>), RunError> {
-    let clients = ClientDriver::of(&plan.worker, &|text| console.print(text))
-        .await
-        .map_err(|error| RunError::Preflight(error.to_string()))?;
-    Ok((prepare(plan, this, context, console).await?, clients))
+) -> Result<Option<Interruption>, RunError> {
+    if let Some(cut) = &cut {
+        note_cut(recorder, cut, console);
+    }
+    let cut = cut.or(recorder.sync().err().map(Interruption::Recorder));
+    let packing = recorder.clone();
+    tokio::task::spawn_blocking(move || packing.finish()).await?;
+    Ok(cut)
 }
 
 async fn finish(
@@ -295,67 +385,6 @@ async fn finish(
 fn segment_bytes() -> u64 {
     let wanted = std::env::var("PERJURY_SEGMENT_BYTES").ok();
     wanted.and_then(|bytes| bytes.parse().ok()).unwrap_or(SEGMENT_BYTES)
-}
-
-fn header(
-    plan: &RunPlan,
-    started: chrono::DateTime<Utc>,
-    driver: &dyn Driver,
-    clients: Option<&ClientDriver>,
-) -> Header {
-    let mut cluster = driver.describe();
-    // The nodes' addresses are not chosen yet; they follow in the history once the cluster is up.
-    if let Some(cluster) = cluster.as_object_mut() {
-        cluster.remove("nodes");
-        cluster.insert("size".into(), json!(driver.nodes().len()));
-    }
-    let mut written = json!(plan);
-    if plan.watch.is_none()
-        && let Ok(clusters) = Clusters::of_this_machine()
-    {
-        written["command"] = json!(command_line(plan, &clusters));
-    }
-    let config = plan.configuration();
-    let least = plan.worker.workload.describe().coverage_min.iter().copied();
-    // Clients that commit automatically invoke no commits.
-    let asked = |(what, _): &(&str, u64)| *what != "ok commit" || config.auto_commit != Some(true);
-    let least: BTreeMap<&str, u64> = least.filter(asked).collect();
-    if !least.is_empty() {
-        written["coverage_min"] = json!(least);
-    }
-    let (_, librdkafka) = perjury_worker::librdkafka_version();
-    let versions = [
-        ("perjury", json!(env!("CARGO_PKG_VERSION"))),
-        ("librdkafka", json!(librdkafka)),
-        (driver.name(), json!(driver.version())),
-    ];
-    let library = clients.map(ClientDriver::library).map(|(name, version)| (name, json!(version)));
-    if let Some((name, version)) = clients.map(ClientDriver::library) {
-        written["client_library"] = json!(format!("{name} {version}"));
-    }
-    let mut header = Header {
-        name: Some(plan.name.clone()),
-        started: Some(started.to_rfc3339_opts(SecondsFormat::Millis, true)),
-        seed: Some(plan.worker.seed),
-        workload: Some(plan.worker.workload.as_str().into()),
-        nemesis: plan.worker.nemesis.iter().map(|n| n.as_str().into()).collect(),
-        config,
-        check_options: plan.check_options.clone(),
-        plan: written,
-        cluster,
-        versions: library
-            .into_iter()
-            .chain(versions)
-            .map(|(name, version)| (name.to_owned(), version))
-            .collect(),
-        ..Header::default()
-    }
-    .claiming(plan.claims());
-    if plan.lasting_topic().is_some() {
-        // Two watches may share it by mistake.
-        header.other[CLAIMS][Claim::AllProducers.as_str()] = false.into();
-    }
-    header
 }
 
 fn note_cut(recorder: &Recorder, cut: &Interruption, console: &dyn Console) {

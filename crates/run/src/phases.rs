@@ -1,57 +1,159 @@
-//! The phases of a run on a cluster, from its formation to the final reads.
+//! The phases of the runs on a cluster, from its formation to the final reads.
 
 use crate::console::{Console, Phase, showing};
 use crate::execute::{Interruption, Means};
 use crate::in_force::InForce;
-use crate::live_verdict::First;
+use crate::live_verdict::{self, First};
+use crate::living::Living;
 use crate::plan::{RunPlan, Scenario};
-use crate::{attached, failover, forming};
-use perjury_cluster::{Cluster, TopicError};
+use crate::watch::Watcher;
+use crate::{attached, failover, forming, round};
+use futures::future::join_all;
+use perjury_cluster::proxy::ClientId;
+use perjury_cluster::{Cluster, ClusterNote, FormationError, TopicError};
 use perjury_history::note::{Observation, RunNote, RunPhase};
+use perjury_store::RunDir;
 use perjury_worker::driver::ClientDriver;
 use perjury_worker::observe::{self, CurrentFault};
-use perjury_worker::recorder::{Draft, Recorder};
+use perjury_worker::recorder::{Draft, Recorder, RecorderError};
 use perjury_worker::session::Shared;
 use perjury_worker::workloads::FinalPhase;
 use perjury_worker::{nemesis, recovery, workloads};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::sync::Barrier;
+use tokio::sync::mpsc::Receiver;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 /// How long a run that was asked to end reads back what was acknowledged.
 const LAST_READS: Duration = Duration::from_secs(45);
 
-/// What all phases of a run work with.
+/// What is recorded of one run.
 pub(crate) struct Run<'a> {
     pub(crate) plan: &'a RunPlan,
-    pub(crate) cluster: &'a Arc<Cluster>,
-    pub(crate) recorder: &'a Arc<Recorder>,
+    pub(crate) dir: &'a RunDir,
+    pub(crate) recorder: Arc<Recorder>,
     pub(crate) clients: Option<Arc<ClientDriver>>,
-    pub(crate) first: &'a First,
-    pub(crate) means: Means<'a>,
+    pub(crate) first: First,
 }
 
-/// Forms the cluster and runs all phases.
-pub(crate) async fn record(run: Run<'_>) -> Result<(), Interruption> {
-    let Run { cluster, recorder, .. } = run;
-    let current = Arc::new(CurrentFault::default());
-    let mut events = cluster.events();
-    let observing = {
-        let (recorder, current) = (recorder.clone(), current.clone());
-        tokio::spawn(async move { observe::record(&recorder, &current, &mut events).await })
+/// What the runs that go on side by side share.
+struct Common<'a> {
+    cluster: &'a Arc<Cluster>,
+    means: Means<'a>,
+    current: Arc<CurrentFault>,
+    /// Ends all clients and faults, on request or after the first violation.
+    early: CancellationToken,
+    /// Cancelled when the first main phase is over, and when the faults of brokers are healed after that.
+    is_over: CancellationToken,
+    is_healed: CancellationToken,
+}
+
+/// Forms the cluster unless it `is_formed`, and runs all phases. Returns why each run ended early, if it did.
+pub(crate) async fn record(
+    living: &Living,
+    is_formed: bool,
+    runs: &[Run<'_>],
+    means: Means<'_>,
+) -> Vec<Option<Interruption>> {
+    let common = Common {
+        cluster: &living.cluster,
+        means,
+        current: Arc::default(),
+        early: means.stop.early.child_token(),
+        is_over: CancellationToken::new(),
+        is_healed: CancellationToken::new(),
     };
-    let phases = phases(&run, &current);
-    let outcome = tokio::select! {
-        outcome = phases => outcome,
-        () = flushing(recorder) => Ok(()),
-        () = awake(recorder) => Ok(()),
+    let observers = Vec::from_iter(runs.iter().map(|run| observer(run, &common, is_formed)));
+    let attending = join_all(runs.iter().map(|run| async {
+        let (recorder, history) = (&run.recorder, run.dir.history_path());
+        let following = async {
+            if run.plan.watch.is_none() {
+                live_verdict::follow(&history, recorder, &run.first, means.console).await;
+            }
+        };
+        tokio::join!(flushing(recorder), awake(recorder), following)
+    }));
+    let outcomes = tokio::select! {
+        outcomes = side_by_side((living, is_formed), runs, &common) => outcomes,
+        _ = attending => Vec::new(),
     };
     // Bounded: what the observer has not recorded within a second is not part of this history.
     tokio::time::sleep(Duration::from_millis(200)).await;
-    observing.abort();
-    // The failure of a driver says more than that of the call which met it.
-    let health = run.clients.map_or(Ok(()), |driver| driver.health_at_the_end());
-    health.map_err(|error| Interruption::Session(error.into())).and(outcome)
+    drop(observers);
+    let cut = |(run, outcome): (&Run<'_>, Result<(), Interruption>)| {
+        // The failure of a driver says more than that of the call which met it.
+        let health = run.clients.as_ref().map_or(Ok(()), |driver| driver.health_at_the_end());
+        health.map_err(|error| Interruption::Session(error.into())).and(outcome).err()
+    };
+    runs.iter().zip(outcomes).map(cut).collect()
+}
+
+/// Records what is seen of the cluster from now on, until it is dropped.
+fn observer(
+    run: &Run<'_>,
+    common: &Common<'_>,
+    is_formed: bool,
+) -> AbortOnDropHandle<Result<(), RecorderError>> {
+    let (recorder, current, mut events) =
+        (run.recorder.clone(), common.current.clone(), common.cluster.events());
+    let prefix =
+        run.plan.round.as_ref().map(|_| run.plan.worker.topic.topic.clone()).unwrap_or_default();
+    let missed = if is_formed { common.cluster.coordinators_so_far() } else { Vec::new() };
+    AbortOnDropHandle::new(tokio::spawn(async move {
+        missed.into_iter().try_for_each(|seen| recorder.record(Draft::note(seen)).map(drop))?;
+        observe::record(&recorder, &prefix, &current, &mut events).await
+    }))
+}
+
+async fn side_by_side(
+    (living, is_formed): (&Living, bool),
+    runs: &[Run<'_>],
+    common: &Common<'_>,
+) -> Vec<Result<(), Interruption>> {
+    let Common { cluster, means, .. } = *common;
+    // A watch has to hear of a broker that is away from the start.
+    let mut events = means.watcher.map(|watcher| (watcher, cluster.events()));
+    let formed = match runs.first().filter(|_| !is_formed) {
+        Some(run) => {
+            means.stop.early.run_until_cancelled(form(run.plan, cluster, means.console)).await
+        }
+        None => Some(Ok(())),
+    };
+    for run in runs.iter().filter(|run| run.dir.id() != living.host.id()) {
+        if let Err(error) = living.share_files(run.dir) {
+            tracing::warn!(%error, run = %run.dir.id(), "the run will lack the logs of its brokers");
+        }
+    }
+    let Some(Ok(())) = formed else {
+        let error = formed.and_then(Result::err).map(Arc::<FormationError>::from);
+        let why = || error.clone().map_or(Interruption::Interrupted, Interruption::Formation);
+        return runs.iter().map(|_| Err(why())).collect();
+    };
+    let start_line = Arc::new(Barrier::new(runs.len()));
+    let ready = join_all(runs.iter().map(|run| set_up(run, common, start_line.clone()))).await;
+    let all = Vec::from_iter(ready.iter().map(|one| one.as_ref().ok().cloned()));
+    let in_round = runs
+        .iter()
+        .zip(&all)
+        .filter_map(|(run, shared)| run.plan.round.as_ref().zip(shared.as_deref()));
+    let of_brokers = round::of_brokers(&Vec::from_iter(in_round));
+    let breaking = async {
+        let _healed = common.is_healed.drop_guard_ref();
+        let begun = join_all(of_brokers.hit.iter().map(|one| one.time.begun()));
+        common.is_over.run_until_cancelled(begun).await;
+        nemesis::follow(cluster, &of_brokers, &common.current, &common.is_over).await
+    };
+    let each = runs.iter().zip(ready).map(|(run, ready)| {
+        let events = events.take();
+        async move { phases(run, common, ready?, events).await }
+    });
+    let (mut outcomes, broken) = tokio::join!(join_all(each), breaking);
+    if let (Some(first), Err(error)) = (outcomes.first_mut(), broken) {
+        *first = Err(error.into());
+    }
+    outcomes
 }
 
 /// Detects stalls of this program, during which nothing observed the cluster. Never returns.
@@ -85,10 +187,12 @@ async fn flushing(recorder: &Arc<Recorder>) {
 
 async fn form(
     plan: &RunPlan,
-    cluster: &Arc<Cluster>,
-    means: Means<'_>,
-) -> Result<(), Interruption> {
-    let Means { stop, console, .. } = means;
+    cluster: &Cluster,
+    console: &dyn Console,
+) -> Result<(), Box<FormationError>> {
+    if plan.lasting_topic().is_some() {
+        return cluster.join().await;
+    }
     let driver = cluster.driver();
     console.progress(&Phase::named(&match &plan.cluster.bootstrap {
         Some(addresses) => format!("attaching to {addresses}"),
@@ -96,10 +200,7 @@ async fn form(
         None => format!("starting {}", driver.name()),
     }));
     let limit = Duration::from_millis(plan.cluster.formation_limit_ms);
-    let formation = tokio::select! {
-        formed = forming::form(cluster, limit, console) => formed.map_err(Interruption::Formation)?,
-        () = stop.early.cancelled() => return Err(Interruption::Interrupted),
-    };
+    let formation = forming::form(cluster, limit, console).await?;
     console.print(&format!(
         "formed  in {} ms: {}",
         formation.formation_ms,
@@ -108,24 +209,36 @@ async fn form(
     Ok(())
 }
 
-async fn phases(run: &Run<'_>, current: &Arc<CurrentFault>) -> Result<(), Interruption> {
-    let Run { plan, cluster, recorder, means, .. } = *run;
-    let Means { stop, console, .. } = means;
-    // A watch has to hear of a broker that is away from the start.
-    let events = means.watcher.map(|watcher| (watcher, cluster.events()));
-    if plan.lasting_topic().is_some() {
-        cluster.join().await.map_err(Interruption::Formation)?;
-    } else {
-        form(plan, cluster, means).await?;
-    }
+/// Creates the topics of a run, and what its clients share.
+async fn set_up(
+    Run { plan, recorder, clients, .. }: &Run<'_>,
+    common: &Common<'_>,
+    start_line: Arc<Barrier>,
+) -> Result<Arc<Shared>, Interruption> {
+    let (cluster, console) = (common.cluster, common.means.console);
     recorder.record(Draft::note(Observation::Configuration(cluster.driver().describe())))?;
     if plan.lasting_topic().is_none() {
         create_topics(plan, cluster, console).await?;
     }
-    let shared = Arc::new(Shared {
-        driver: run.clients.clone(),
-        ..shared(plan, cluster, recorder, console)
-    });
+    let shared = shared(plan, cluster, recorder, console);
+    Ok(Arc::new(Shared {
+        driver: clients.clone(),
+        time: shared.time.together(start_line),
+        ..shared
+    }))
+}
+
+/// All that follows the creation of a run's topics.
+async fn phases(
+    run: &Run<'_>,
+    common: &Common<'_>,
+    shared: Arc<Shared>,
+    events: Option<(&Watcher, Receiver<ClusterNote>)>,
+) -> Result<(), Interruption> {
+    let (Run { plan, recorder, .. }, Common { cluster, means, .. }) = (run, common);
+    let (means, Means { stop, console, .. }) = (*means, *means);
+    // The faults of brokers do not wait for a run that has failed.
+    let _over = common.is_over.drop_guard_ref();
     let mut in_force = InForce::new(&shared);
     in_force.record(console).await?;
     // A watch asks that whenever it reads back.
@@ -135,7 +248,7 @@ async fn phases(run: &Run<'_>, current: &Arc<CurrentFault>) -> Result<(), Interr
             Some((watcher, events)) => {
                 Ok((watcher.work(plan, (cluster, events), &shared, means).await?, false))
             }
-            None => work(run, &shared, current).await,
+            None => work(run, common, &shared).await,
         }
     };
     let outcome = tokio::select! {
@@ -164,6 +277,10 @@ fn shared(
     for (name, value) in attached::patience(plan) {
         worker.client.properties.expose_mut().entry(name.into()).or_insert_with(|| value.into());
     }
+    let client_id = plan.round.as_ref().map(|_| {
+        let name = worker.client.properties.expose_mut().entry("client.id".into());
+        ClientId::of(name.or_insert_with(|| plan.worker.topic.topic.clone()).as_bytes())
+    });
     let proxy = cluster.driver().proxy_servers();
     if let Some(links) = &proxy {
         console.print(&format!("proxy   {links}"));
@@ -172,25 +289,28 @@ fn shared(
         worker.client.properties.expose_mut().insert("security.protocol".into(), protocol.into());
     }
     let bootstrap = proxy.unwrap_or_else(|| cluster.driver().bootstrap_servers());
-    Shared { security, ..Shared::new(worker, bootstrap, recorder.clone(), Arc::default()) }
+    Shared {
+        security,
+        client_id,
+        ..Shared::new(worker, bootstrap, recorder.clone(), Arc::default())
+    }
 }
 
 /// The main phase, the recovery and the final reads. Returns how those ended, and whether somebody cut the main phase short.
 async fn work(
-    run: &Run<'_>,
+    Run { plan, first, .. }: &Run<'_>,
+    common: &Common<'_>,
     shared: &Arc<Shared>,
-    current: &Arc<CurrentFault>,
 ) -> Result<(FinalPhase, bool), Interruption> {
-    let Run { plan, cluster, first, means, .. } = *run;
-    let Means { stop, console, .. } = means;
+    let Common { cluster, means: Means { stop, console, .. }, current, early, .. } = common;
+    let console = *console;
     shared.recorder.record(Draft::note(RunPhase::Main))?;
-    let early = stop.early.child_token();
     let in_sync = recovery::partitions(&shared.plan, cluster, true);
     let main = async {
         match plan.scenario {
-            None => main_phase(cluster, shared, current, &early, console).await,
+            None => main_phase(plan, common, shared).await,
             Some(Scenario::RaftFailover) => {
-                let steps = failover::run(cluster, shared, current, &early, console);
+                let steps = failover::run(cluster, shared, current, early, console);
                 showing(steps, console, || Phase::of_clients("testing", shared)).await
             }
         }
@@ -204,8 +324,10 @@ async fn work(
             main.await?;
         }
     }
+    common.is_over.cancel();
+    common.is_healed.cancelled().await;
     shared.recorder.record(Draft::note(RunPhase::Recovery))?;
-    let recovering = recovery::run(shared, cluster, &in_sync, &early);
+    let recovering = recovery::run(shared, cluster, &in_sync, early);
     showing(recovering, console, || Phase::of_clients("recovering", shared))
         .await
         .map_err(Interruption::Session)?;
@@ -230,13 +352,11 @@ async fn work(
 
 /// Clients work, and once they have got going the nemesis follows its schedule.
 async fn main_phase(
-    cluster: &Arc<Cluster>,
+    plan: &RunPlan,
+    common: &Common<'_>,
     shared: &Arc<Shared>,
-    current: &Arc<CurrentFault>,
-    stop: &CancellationToken,
-    console: &dyn Console,
 ) -> Result<(), Interruption> {
-    let halt = stop.child_token();
+    let halt = common.early.child_token();
     let main = workloads::main_phase(shared.clone(), halt.clone());
     let faults = async {
         tokio::select! {
@@ -246,7 +366,11 @@ async fn main_phase(
         let threads_answered = Some(shared.recorder.answered());
         let note = RunNote::Phase { phase: RunPhase::UnderWay, threads_answered };
         shared.recorder.record(Draft::note(note))?;
-        nemesis::run(cluster, shared, current, &halt).await
+        // No election follows from a fault of one run's requests.
+        let apart = CurrentFault::default();
+        let current = if plan.round.is_some() { &apart } else { &common.current };
+        nemesis::follow(common.cluster, &round::of_run(plan.round.as_ref(), shared), current, &halt)
+            .await
     };
     let both = async {
         let (main, faults) = tokio::join!(
@@ -254,6 +378,7 @@ async fn main_phase(
                 let outcome = main.await;
                 // The schedule ends inside the main phase; if clients ended early, so do faults.
                 halt.cancel();
+                common.is_over.cancel();
                 outcome
             },
             faults
@@ -265,7 +390,7 @@ async fn main_phase(
         clock: Some((shared.time.elapsed(), length)),
         ..Phase::of_clients("testing", shared)
     };
-    showing(both, console, phase).await
+    showing(both, common.means.console, phase).await
 }
 
 /// Creates the workload's topics.

@@ -256,6 +256,9 @@ pub struct RunPlan {
     /// Present if the run only watches its cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch: Option<crate::watch::WatchPlan>,
+    /// Present if other runs may share its cluster and its faults.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub round: Option<crate::round::InRound>,
     /// Operations and faults.
     #[serde(flatten)]
     pub worker: WorkerPlan,

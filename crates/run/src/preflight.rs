@@ -10,6 +10,7 @@ use perjury_cluster::doctor::{Finding, Severity};
 use perjury_cluster::privileges::privileges;
 use perjury_cluster::{ClusterOptions, Driver, LikelyCause, Placement, RunContext, Trigger};
 use perjury_worker::plan::{Action, WorkerPlan};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,49 +30,57 @@ const DESCRIPTORS_A_BROKER: u64 = 4;
 /// Clients that look at the cluster or read it back.
 const CLIENTS_BESIDE: u64 = 4;
 
-/// Makes the driver of a plan, completes the plan with what its cluster decides, and checks that it can run.
+/// Makes the driver for the runs of these plans, which have one cluster.
 pub(crate) async fn prepare(
-    plan: &mut RunPlan,
+    (first, plans): (&RunPlan, &[&RunPlan]),
     this: &Path,
     mut context: RunContext,
     console: &dyn Console,
 ) -> Result<(Arc<dyn Driver>, ClusterOptions), RunError> {
-    let mut options = drivers::options(&plan.cluster, &plan.worker.client)?;
-    context.topics = attached::own_topics(plan);
+    let mut options = drivers::options(&first.cluster, &first.worker.client)?;
+    let topics: Option<Vec<_>> = plans.iter().map(|plan| attached::own_topics(plan)).collect();
+    context.topics = topics.map(|all| Vec::from_iter(BTreeSet::from_iter(all.concat())));
     options.probe = drivers::probe(options.probe.security(), context.topics.clone());
-    if plan.cluster.outlives_runs() && plan.worker.nemesis.is_empty() {
+    if first.cluster.outlives_runs() && plans.iter().all(|plan| plan.worker.nemesis.is_empty()) {
         options.poll_interval = AT_EASE;
     }
-    if plan.worker.triggers().any(Trigger::is_on_the_wire) {
+    // Later rounds may wait for any event.
+    let has_more = first.round.is_some() && !first.cluster.outlives_runs();
+    let triggers = || plans.iter().flat_map(|plan| plan.worker.triggers());
+    if triggers().any(Trigger::is_on_the_wire) || (has_more && first.cluster.placement.proxy) {
         options.tripwire = Some(Arc::default());
         context.tripwire.clone_from(&options.tripwire);
     }
-    if !plan.worker.triggers().all(Trigger::is_on_the_wire) {
+    if has_more || !triggers().all(Trigger::is_on_the_wire) {
         options.poll_interval = ALERT;
     }
-    drivers::fetch(&plan.cluster, console).await?;
-    let driver = drivers::driver(&plan.cluster, &plan.worker.client, this, context).await?;
-    attached::adapt(plan, driver.as_ref()).await.map_err(RunError::Preflight)?;
-    crate::watch::adopt_topic(plan, driver.as_ref()).await.map_err(RunError::Preflight)?;
+    drivers::fetch(&first.cluster, console).await?;
+    Ok((drivers::driver(&first.cluster, &first.worker.client, this, context).await?, options))
+}
+
+/// Completes a plan with what its cluster decides, and checks that it can run beside so many other clients. The checks of the cluster
+/// itself are made only where it `is_new`: the ports of one that runs are taken.
+pub(crate) async fn admit(
+    plan: &mut RunPlan,
+    driver: &dyn Driver,
+    is_new: bool,
+    other_clients: u32,
+) -> Result<(), RunError> {
+    attached::adapt(plan, driver).await.map_err(RunError::Preflight)?;
+    crate::watch::adopt_topic(plan, driver).await.map_err(RunError::Preflight)?;
     let mut findings = Vec::new();
     // Only a new topic needs all brokers.
-    if plan.lasting_topic().is_none() {
-        findings.extend(
-            driver.preflight().await.into_iter().chain(too_few_brokers(plan, driver.as_ref())),
-        );
+    if is_new && plan.lasting_topic().is_none() {
+        findings.extend(driver.preflight().await.into_iter().chain(too_few_brokers(plan, driver)));
     }
     let problems: Vec<String> = (findings.into_iter())
-        .chain(permissions::denials(plan, driver.as_ref()).await)
+        .chain(permissions::denials(plan, driver).await)
         .filter(|finding| finding.severity == Severity::Error)
         .map(|finding| format!("{}; to fix: {}", finding.what, finding.fix))
-        .chain(refused_faults(plan, driver.as_ref()))
-        .chain(few_descriptors(plan))
+        .chain(refused_faults(plan, driver))
+        .chain(few_descriptors(plan, other_clients))
         .collect();
-    if problems.is_empty() {
-        Ok((driver, options))
-    } else {
-        Err(RunError::Preflight(problems.join("\n")))
-    }
+    if problems.is_empty() { Ok(()) } else { Err(RunError::Preflight(problems.join("\n"))) }
 }
 
 /// Why faults of the plan cannot be injected: by this driver, or on this machine. Tries what the
@@ -116,8 +125,8 @@ pub fn too_few_brokers(plan: &RunPlan, driver: &dyn Driver) -> Option<Finding> {
 
 /// Why a run of this plan would run out of files and sockets; nothing when it may have enough. Takes as many as it needs
 /// where this user may.
-fn few_descriptors(plan: &RunPlan) -> Option<String> {
-    let clients = u64::from(plan.worker.concurrency) + CLIENTS_BESIDE;
+fn few_descriptors(plan: &RunPlan, other_clients: u32) -> Option<String> {
+    let clients = u64::from(plan.worker.concurrency + other_clients) + CLIENTS_BESIDE;
     let of_client = DESCRIPTORS_A_CLIENT + DESCRIPTORS_A_BROKER * u64::from(plan.cluster.nodes);
     let needed = DESCRIPTORS + clients * of_client;
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).ok()?;

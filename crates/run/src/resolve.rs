@@ -155,6 +155,7 @@ impl Settings {
             burst: self.burst.unwrap_or(burst()),
             key_dist: self.key_dist,
             transactions: self.transactions == Some(true),
+            transaction_mix: perjury_worker::plan::TransactionMix::default(),
             time_limit_ms: Span(time_limit).millis(),
             recovery_limit_ms: millis(self.recovery_time_limit, timing.recovery),
             final_time_limit_ms: millis(self.final_time_limit, timing.last_reads),
@@ -189,6 +190,7 @@ impl Settings {
         Ok(RunPlan {
             application: None,
             watch: None,
+            round: None,
             name,
             scenario: None,
             cluster,

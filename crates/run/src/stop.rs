@@ -26,6 +26,22 @@ impl Stop {
         }))
     }
 
+    /// One that follows this, and can be requested by itself.
+    pub(crate) fn child(&self) -> Stop {
+        Stop { early: self.early.child_token(), now: self.now.child_token() }
+    }
+
+    /// Whether a stop was requested.
+    #[must_use]
+    pub fn is_asked(&self) -> bool {
+        self.early.is_cancelled()
+    }
+
+    /// Waits until a stop is requested.
+    pub async fn asked(&self) {
+        self.early.cancelled().await;
+    }
+
     /// Requests a graceful stop; a second call requests an immediate one.
     pub fn ask(&self) {
         if self.early.is_cancelled() {

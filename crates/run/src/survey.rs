@@ -26,6 +26,9 @@ pub struct Survey {
     pub unsupported: BTreeMap<String, String>,
     /// What a nemesis can do.
     pub possible: Vec<Action>,
+    /// Whether it serves the consumer protocol of KIP-848.
+    #[serde(default)]
+    pub has_consumer_protocol: bool,
 }
 
 impl Survey {
@@ -45,7 +48,10 @@ pub(crate) async fn take(
     let driver = cluster.driver().as_ref();
     let Ok((_, connection)) = connect(driver, &cluster.security()).await else { return Ok(()) };
     let lacking = |apis: Apis| {
-        let missing = apis.iter().filter(|(key, _)| !connection.versions().contains_key(key));
+        // Some brokers list an API that they lack with the version -1.
+        let is_served =
+            |key: &i16| connection.versions().get(key).is_some_and(|versions| versions.1 >= 0);
+        let missing = apis.iter().filter(|(key, _)| !is_served(key));
         let names: Vec<&str> = missing.map(|(_, name)| *name).collect();
         (!names.is_empty()).then(|| format!("The cluster does not serve {}.", names.join(", ")))
     };
@@ -66,6 +72,7 @@ pub(crate) async fn take(
         nodes: driver.nodes().len(),
         unsupported: unsupported.collect(),
         possible,
+        has_consumer_protocol: lacking(needs(Workload::Group, false)).is_none(),
     };
     write_json(&dir.path().join(FILE), &survey)
 }

@@ -24,6 +24,7 @@ pub mod progress;
 pub mod properties;
 pub mod recorder;
 pub mod recovery;
+mod roles;
 pub mod schedule;
 pub mod seam;
 mod segments;

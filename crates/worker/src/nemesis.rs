@@ -6,6 +6,7 @@
 use crate::observe::CurrentFault;
 use crate::plan::{Action, FaultKind, PlannedFault, Target};
 use crate::recorder::{Draft, RecorderError};
+use crate::roles::resolve;
 use crate::session::Shared;
 use parking_lot::Mutex;
 use perjury_cluster::{Cluster, FaultDomain, FaultSpec, Fired, NodeId, Outcomes, Trigger};
@@ -17,12 +18,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// How long a role may have no holder, as after the fault before, until the fault is given up.
-const ROLE_LIMIT: Duration = Duration::from_secs(3);
+/// Faults that wait for each other.
+#[derive(Debug)]
+pub struct Sequence<'a> {
+    /// Each with the workload whose topic, group and requests it is aimed at.
+    pub faults: Vec<(&'a PlannedFault, &'a Shared)>,
+    /// The workloads that they hit, and in whose histories they are recorded.
+    pub hit: Vec<&'a Shared>,
+}
 
-/// Injects and heals each fault of the plan, independently: faults overlap where the plan allows it. A fault that the
-/// plan begins after another one's end waits until that one is healed. Whatever was injected is healed, also when `stop`
-/// is cancelled.
+/// Follows the whole schedule of a workload that has the cluster to itself; see [`follow`].
 ///
 /// # Errors
 /// When an event cannot be recorded.
@@ -32,14 +37,29 @@ pub async fn run(
     current: &CurrentFault,
     stop: &CancellationToken,
 ) -> Result<(), RecorderError> {
-    let schedule = &shared.plan.schedule;
-    let stages = Vec::from_iter(schedule.iter().map(|_| Stages::default()));
-    let nemesis = Nemesis { cluster, shared, current, stop, holds: Mutex::default() };
+    let faults = shared.plan.schedule.iter().map(|fault| (fault, shared)).collect();
+    follow(cluster, &Sequence { faults, hit: vec![shared] }, current, stop).await
+}
+
+/// Injects and heals each fault, independently: faults overlap where the plan allows it. A fault that the
+/// plan begins after another one's end waits until that one is healed. Whatever was injected is healed, also when `stop`
+/// is cancelled.
+///
+/// # Errors
+/// When an event cannot be recorded.
+pub async fn follow(
+    cluster: &Cluster,
+    sequence: &Sequence<'_>,
+    current: &CurrentFault,
+    stop: &CancellationToken,
+) -> Result<(), RecorderError> {
+    let stages = Vec::from_iter(sequence.faults.iter().map(|_| Stages::default()));
+    let holds = &Mutex::default();
     let began = Instant::now();
-    let each = schedule.iter().zip(&stages).map(|(fault, own)| {
-        let all = schedule.iter().zip(&stages);
+    let each = sequence.faults.iter().zip(&stages).map(|(&(fault, shared), own)| {
+        let all = sequence.faults.iter().map(|(other, _)| *other).zip(&stages);
         let before = all.filter(move |(other, _)| other.end_ms() <= fault.at_ms);
-        let nemesis = &nemesis;
+        let nemesis = Nemesis { cluster, sequence, shared, current, stop, holds };
         async move {
             // Tasks that wait for this fault continue even if it could not be recorded.
             let _done = [&own.healing, &own.healed].map(CancellationToken::drop_guard_ref);
@@ -60,14 +80,16 @@ struct Stages {
     healed: CancellationToken,
 }
 
-/// What all faults of a run share.
+/// What a fault works with.
 struct Nemesis<'a> {
     cluster: &'a Cluster,
+    sequence: &'a Sequence<'a>,
+    /// The workload that it is aimed at.
     shared: &'a Shared,
     current: &'a CurrentFault,
     stop: &'a CancellationToken,
     /// Which nodes are hit at present: the fault's number, what is done, the node.
-    holds: Mutex<Vec<(u32, FaultKind, NodeId)>>,
+    holds: &'a Mutex<Vec<(u32, FaultKind, NodeId)>>,
 }
 
 impl Nemesis<'_> {
@@ -112,8 +134,9 @@ impl Nemesis<'_> {
     async fn recovered(&self, needs_all_nodes: bool) {
         let acknowledged = || self.shared.progress.sends_ok.load(Ordering::Relaxed);
         let before = acknowledged();
+        let is_in_sync = |one: &&Shared| self.cluster.is_in_sync(&one.plan.topic.topic);
         while acknowledged() == before
-            || (needs_all_nodes && !self.cluster.is_in_sync(&self.shared.plan.topic.topic))
+            || (needs_all_nodes && !self.sequence.hit.iter().all(is_in_sync))
         {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
@@ -126,10 +149,15 @@ impl Nemesis<'_> {
 
     /// A schedule that waits for recovery ends once such requests are held: a broker that lost its role meanwhile would refuse them.
     fn is_too_late(&self, fault: &PlannedFault, began: Instant) -> bool {
-        let mut last = self.shared.plan.schedule.iter().filter(|one| self.outlasts_clients(one));
-        self.recovery_limit().is_some()
-            && !self.outlasts_clients(fault)
-            && last.any(|one| began.elapsed() >= Duration::from_millis(one.at_ms))
+        let Some(limit) = self.recovery_limit().filter(|_| !self.outlasts_clients(fault)) else {
+            return false;
+        };
+        // Where faults of brokers do not take turns with those of requests, the last of them has to be over by then.
+        let has_requests = self.sequence.faults.iter().any(|(one, _)| one.is_of_requests());
+        let now = began.elapsed() + if has_requests { Duration::ZERO } else { limit / 2 };
+        let all = self.sequence.hit.iter().flat_map(|one| &one.plan.schedule);
+        all.filter(|one| self.outlasts_clients(one))
+            .any(|one| now >= Duration::from_millis(one.at_ms))
     }
 
     /// On a cluster that Perjury did not start, only its own topics get other leaders.
@@ -191,7 +219,10 @@ impl Nemesis<'_> {
             drop(hold);
             return self.maintain(fault, what, nodes, over).await;
         }
-        let spec = fault.spec(&self.shared.plan.fault_settings);
+        let mut spec = fault.spec(&self.shared.plan.fault_settings);
+        if let Ok(Some(spec)) = &mut spec {
+            spec.settings.client = self.shared.client_id;
+        }
         let hit = self.inject(fault, &spec, &nodes).await?;
         drop(hold);
         over.await;
@@ -205,10 +236,11 @@ impl Nemesis<'_> {
     /// Waits for a fault's event until the next fault is due that the plan begins after this one, or there is no time left for it.
     async fn wait_for(&self, event: Trigger, fault: &PlannedFault) -> Result<Fired, String> {
         let plan = &self.shared.plan;
-        let later = plan
-            .schedule
+        let later = self
+            .sequence
+            .faults
             .iter()
-            .map(|other| other.at_ms)
+            .map(|(other, _)| other.at_ms)
             .filter(|at| *at >= fault.end_ms() && *at > fault.at_ms);
         let last = later.fold(plan.time_limit_ms.saturating_sub(fault.duration_ms), u64::min);
         let patience = Duration::from_millis(last.saturating_sub(fault.at_ms));
@@ -221,7 +253,10 @@ impl Nemesis<'_> {
             Some(limit) => patience.max(limit / 2),
             None => patience,
         };
-        let next = tokio::time::timeout(patience, self.cluster.next(event, &plan.topic.topic));
+        let next = tokio::time::timeout(
+            patience,
+            self.cluster.next(event, &plan.topic.topic, self.shared.client_id),
+        );
         let fired = self.stop.run_until_cancelled(next).await;
         fired.and_then(Result::ok).ok_or_else(|| format!("no {event} came in time"))
     }
@@ -239,7 +274,7 @@ impl Nemesis<'_> {
         let note = |phase: FaultPhase, seen: Option<Result<String, String>>| {
             let witnessed = seen.as_ref().map(Result::is_ok);
             let witness = seen.map(|(Ok(why) | Err(why))| Witness { why: Some(why), nodes: None });
-            record(shared, FaultNote { witnessed, witness, ..step(shared, fault, phase, nodes) })
+            self.record(FaultNote { witnessed, witness, ..step(shared, fault, phase, nodes) })
         };
         self.announce(fault, nodes)?;
         let done = match (what, fault.target) {
@@ -258,9 +293,28 @@ impl Nemesis<'_> {
         note(FaultPhase::Healed, restored)
     }
 
+    fn record(&self, note: FaultNote) -> Result<(), RecorderError> {
+        self.tell_others(&note)?;
+        self.shared.recorder.record(Draft::note(note)).map(drop)
+    }
+
+    /// The other workloads learn which nodes were hit, but not for which role: it was none in their topics.
+    fn tell_others(&self, note: &FaultNote) -> Result<(), RecorderError> {
+        let mut others = self.sequence.hit.iter().filter(|one| !std::ptr::eq(**one, self.shared));
+        others.try_for_each(|other| {
+            let target = note.target.clone().filter(|role| *role == Target::All.to_string());
+            other
+                .recorder
+                .record(Draft::note(FaultNote { target, key: None, ..note.clone() }))
+                .map(drop)
+        })
+    }
+
     /// Records that a fault is about to be injected.
     fn announce(&self, fault: &PlannedFault, nodes: &[NodeId]) -> Result<(), RecorderError> {
-        let mut draft = Draft::note(step(self.shared, fault, FaultPhase::Inject, nodes));
+        let note = step(self.shared, fault, FaultPhase::Inject, nodes);
+        self.tell_others(&note)?;
+        let mut draft = Draft::note(note);
         if let Some(event) = fault.on {
             draft = draft.with("on", event.as_str());
         }
@@ -301,7 +355,7 @@ impl Nemesis<'_> {
                     witness: Some(Witness { why: Some(why.to_owned()), nodes: None }),
                     ..step(shared, fault, FaultPhase::Injected, asked)
                 };
-                record(shared, unseen)?;
+                self.record(unseen)?;
                 return Ok(empty);
             }
         };
@@ -327,7 +381,7 @@ impl Nemesis<'_> {
             let mut witnesses = outcome.iter().filter_map(|(_, done)| done.as_ref().ok());
             injected.witnessed = Some(witnesses.any(|witness| witness.witnessed));
         }
-        record(shared, injected)?;
+        self.record(injected)?;
         Ok(hit)
     }
 
@@ -337,10 +391,10 @@ impl Nemesis<'_> {
         spec: Option<FaultSpec>,
         hit: &[NodeId],
     ) -> Result<(), RecorderError> {
-        record(self.shared, step(self.shared, fault, FaultPhase::Heal, hit))?;
+        self.record(step(self.shared, fault, FaultPhase::Heal, hit))?;
         let healed = step(self.shared, fault, FaultPhase::Healed, hit);
         let Some(spec) = spec else {
-            return record(self.shared, witnessed(healed, &Outcomes::new()));
+            return self.record(witnessed(healed, &Outcomes::new()));
         };
         let free = self.let_go(fault.fault, spec.kind, hit);
         let outcome =
@@ -350,7 +404,7 @@ impl Nemesis<'_> {
             let held = hit.iter().filter(|node| !free.contains(node));
             healed.held_by_another_fault = Some(held.map(|node| node.0).collect());
         }
-        record(self.shared, healed)
+        self.record(healed)
     }
 
     /// The nodes among `hit` that no other fault holds in the same state: those are healed now, the others with the last
@@ -365,7 +419,7 @@ impl Nemesis<'_> {
 }
 
 /// Whether it hits the frames of one API, which only some of its nodes may get.
-fn is_of_api(kind: FaultKind) -> bool {
+pub(crate) fn is_of_api(kind: FaultKind) -> bool {
     kind.domain() == FaultDomain::Frames && !is_one_state(kind)
 }
 
@@ -377,59 +431,6 @@ fn is_one_state(kind: FaultKind) -> bool {
         FaultDomain::Frames => matches!(kind, FaultKind::Delay | FaultKind::Reorder),
         FaultDomain::Process | FaultDomain::Files | FaultDomain::Disk | FaultDomain::Clock => true,
     }
-}
-
-/// The nodes that have the fault's role now, or why there is none.
-async fn resolve(
-    cluster: &Cluster,
-    shared: &Shared,
-    fault: &PlannedFault,
-    involved: Option<NodeId>,
-    stop: &CancellationToken,
-) -> Result<Vec<NodeId>, String> {
-    let mut target =
-        involved.filter(|_| fault.target == Target::Involved).map_or(fault.target, Target::Node);
-    if target == Target::Coordinator
-        && let Some(node) = coordinator(shared, stop).await
-    {
-        // Only one node coordinates what the workload is about; the others may do nothing of the kind.
-        target = Target::Node(node);
-    }
-    let partition = (shared.plan.topic.topic.as_str(), fault.partition);
-    let limit = Instant::now() + ROLE_LIMIT;
-    loop {
-        match cluster.resolve(target, partition, fault.pick) {
-            Err(_) if Instant::now() < limit && !stop.is_cancelled() => {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-            resolved => return resolved,
-        }
-    }
-}
-
-/// The coordinator of the workload's group, if it has one and a broker reports it in time.
-async fn coordinator(shared: &Shared, stop: &CancellationToken) -> Option<NodeId> {
-    let group = shared.plan.workload.group(&shared.plan)?;
-    let limit = Instant::now() + ROLE_LIMIT;
-    while Instant::now() < limit && !stop.is_cancelled() {
-        for address in shared.bootstrap.split(',') {
-            let soon = limit.min(Instant::now() + ROLE_LIMIT / 4);
-            let answer = async {
-                shared.security.connect(address, soon).await?.group_coordinator(&group, soon).await
-            };
-            match answer.await {
-                Ok((node, _)) => return Some(node),
-                Err(error) => tracing::debug!(%error, group, "no coordinator"),
-            }
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    None
-}
-
-fn record(shared: &Shared, note: FaultNote) -> Result<(), RecorderError> {
-    shared.recorder.record(Draft::note(note))?;
-    Ok(())
 }
 
 /// A step of a fault of which nothing was observed.

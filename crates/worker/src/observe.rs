@@ -3,7 +3,8 @@
 use crate::recorder::{Draft, Recorder, RecorderError};
 use crate::session::Shared;
 use perjury_cluster::{Driver, stored};
-use perjury_history::note::{ClusterNote, Election, Observation};
+use perjury_history::ReplicaNote;
+use perjury_history::note::{ClusterNote, Election, LeaderChange, Observation};
 use std::sync::atomic::{AtomicI64, Ordering};
 use tokio::sync::mpsc;
 
@@ -29,12 +30,29 @@ impl CurrentFault {
     }
 }
 
-/// Records cluster observations until their stream ends. Elections are attributed to the last fault.
+/// Whether an observation is about the cluster, Kafka's own topics, or topics with this prefix.
+fn concerns(seen: &Observation, prefix: &str) -> bool {
+    let topic = match seen {
+        Observation::Leader(LeaderChange { topic, .. })
+        | Observation::Election(Election { topic, .. })
+        | Observation::Replica(ReplicaNote { topic, .. })
+        | Observation::Isr { topic, .. }
+        | Observation::LeaderKept { topic, .. }
+        | Observation::TopicDiscarded { topic, .. }
+        | Observation::TopicRecreated { topic, .. } => topic,
+        _ => return true,
+    };
+    topic.starts_with(prefix) || topic.starts_with("__")
+}
+
+/// Records cluster observations until their stream ends, without those of other workloads' topics, which lack this `prefix`. Elections
+/// are attributed to the last fault.
 ///
 /// # Errors
 /// When an event cannot be recorded.
 pub async fn record(
     recorder: &Recorder,
+    prefix: &str,
     faults: &CurrentFault,
     notes: &mut mpsc::Receiver<ClusterNote>,
 ) -> Result<(), RecorderError> {
@@ -44,7 +62,9 @@ pub async fn record(
         {
             *fault = faults.get();
         }
-        recorder.record(Draft::note(note))?;
+        if concerns(&note.seen, prefix) {
+            recorder.record(Draft::note(note))?;
+        }
     }
     Ok(())
 }

@@ -7,8 +7,9 @@
 
 use crate::plan::Workload;
 use crate::session::Shared;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::sync::Barrier;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -23,13 +24,26 @@ pub struct PhaseClock {
     length: Duration,
     began: OnceLock<Instant>,
     begins: CancellationToken,
+    /// Where the workloads that run side by side wait for each other, so that they also end together.
+    start_line: Option<Arc<Barrier>>,
 }
 
 impl PhaseClock {
     /// A main phase of this length that has not begun.
     #[must_use]
     pub fn new(length: Duration) -> Self {
-        PhaseClock { length, began: OnceLock::new(), begins: CancellationToken::new() }
+        PhaseClock {
+            length,
+            began: OnceLock::new(),
+            begins: CancellationToken::new(),
+            start_line: None,
+        }
+    }
+
+    /// The same for one of the workloads that share this barrier.
+    #[must_use]
+    pub fn together(self, start_line: Arc<Barrier>) -> Self {
+        PhaseClock { start_line: Some(start_line), ..self }
     }
 
     /// Starts the clock. Later calls change nothing.
@@ -64,6 +78,9 @@ pub(crate) async fn warm_up(shared: &Shared, stop: &CancellationToken) {
     };
     while shared.recorder.answered() < threads && Instant::now() < limit && !stop.is_cancelled() {
         tokio::time::sleep(LOOK).await;
+    }
+    if let Some(others) = &shared.time.start_line {
+        stop.run_until_cancelled(tokio::time::timeout_at(limit, others.wait())).await;
     }
     shared.time.begin();
 }
@@ -101,7 +118,6 @@ mod tests {
     use super::*;
     use crate::recorder::{Draft, Recorder};
     use perjury_history::{F, Header, Kind, Mop, Payload, Process};
-    use std::sync::Arc;
 
     fn shared(dir: &std::path::Path) -> Shared {
         let path = dir.join("history.jsonl");

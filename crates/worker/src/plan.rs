@@ -118,6 +118,31 @@ impl std::str::FromStr for KeyDist {
     }
 }
 
+/// How long transactions are, and how they end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TransactionMix {
+    /// The most sends and polls in a transaction of the workload `txn`.
+    pub steps_max: u8,
+    /// One transaction in this many is aborted on purpose.
+    pub abort_one_in: u8,
+    /// One in this many of the others loses its client before its commit.
+    pub crash_one_in: u8,
+}
+
+/// Lengths and aborts are those of Jepsen's clients.
+impl Default for TransactionMix {
+    fn default() -> Self {
+        TransactionMix { steps_max: 4, abort_one_in: 10, crash_one_in: 60 }
+    }
+}
+
+impl TransactionMix {
+    fn is_default(&self) -> bool {
+        *self == TransactionMix::default()
+    }
+}
+
 /// The topic under test.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicSettings {
@@ -236,6 +261,9 @@ pub struct WorkerPlan {
     /// Whether some clients of the workload `compacted` write in transactions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub transactions: bool,
+    /// How long transactions are, and how they end.
+    #[serde(default, skip_serializing_if = "TransactionMix::is_default")]
+    pub transaction_mix: TransactionMix,
     /// How long the main phase lasts.
     pub time_limit_ms: u64,
     /// How long the cluster has after the last heal to come back.
@@ -420,7 +448,12 @@ impl WorkerPlan {
     /// # Errors
     /// A message with the invalid setting and its range.
     pub fn validate(&self) -> Result<(), String> {
+        let TransactionMix { steps_max, abort_one_in, crash_one_in } = self.transaction_mix;
         let checks = [
+            (
+                steps_max.min(abort_one_in).min(crash_one_in) == 0,
+                "the numbers in transaction_mix must be at least 1",
+            ),
             (self.concurrency == 0, "--concurrency must be at least 1"),
             (self.concurrency > 1000, "--concurrency must be at most 1000 on one machine"),
             (
@@ -499,6 +532,7 @@ pub(crate) mod tests {
             burst: burst(),
             key_dist: None,
             transactions: false,
+            transaction_mix: TransactionMix::default(),
             time_limit_ms: 30_000,
             recovery_limit_ms: 10_000,
             final_time_limit_ms: 10_000,

@@ -65,6 +65,12 @@ impl PlannedFault {
         }
     }
 
+    /// Whether it hits only the frames of one API.
+    #[must_use]
+    pub fn is_of_requests(&self) -> bool {
+        self.f.injection().is_some_and(crate::nemesis::is_of_api)
+    }
+
     /// When it is healed at the earliest: milliseconds since the main phase began.
     #[must_use]
     pub fn end_ms(&self) -> u64 {

@@ -12,6 +12,7 @@ use crate::recovery::Survivors;
 use crate::seam::AskError;
 use crate::sends::InFlight;
 use perjury_cluster::probe::Security;
+use perjury_cluster::proxy::ClientId;
 use perjury_history::{F, Kind, Mop, Payload, Process, Record, Scalar};
 use rdkafka::error::KafkaError;
 use std::collections::BTreeMap;
@@ -59,6 +60,8 @@ pub struct Shared {
     pub time: PhaseClock,
     /// The clients that outlast it.
     pub survivors: Survivors,
+    /// The id of its clients, if faults of requests are to spare those of other workloads.
+    pub client_id: Option<ClientId>,
 }
 
 impl Shared {
@@ -80,6 +83,7 @@ impl Shared {
             progress,
             time,
             survivors: Survivors::default(),
+            client_id: None,
         }
     }
 

@@ -4,6 +4,7 @@ import { runPath } from "../api/client";
 import type { Effort, Scorecard, ScorecardRow, Standing } from "../api/types";
 import { capital, integer, plural, roughly } from "../lib/format";
 import { Link, Scroll, Shape } from "./basics";
+import { SearchSoFar } from "./search";
 
 const STANDINGS: Record<Standing, { word: string; kind: string }> = {
   kept: { word: "kept", kind: "valid" },
@@ -11,6 +12,13 @@ const STANDINGS: Record<Standing, { word: string; kind: string }> = {
   "not-promised": { word: "not promised", kind: "warning" },
   "not-supported": { word: "not supported", kind: "none" },
   "not-tested": { word: "not tested", kind: "unknown" },
+};
+
+const REPETITIONS = {
+  showed: "It showed again when its run was repeated alone.",
+  "did-not-show":
+    "It did not show when its run was repeated alone; perjury replay --rounds repeats all that led to it.",
+  "not-tried": "",
 };
 
 function Stands({ row }: { row: ScorecardRow }) {
@@ -130,7 +138,7 @@ export function Grounds({ card, linked = false }: { card: Scorecard; linked?: bo
             {capital(breach.harm ?? breach.title)}
             {breach.party && ` (at fault: the ${breach.party})`}
           </strong>
-          {breach.example} {breach.cause} {breach.published}
+          {breach.example} {breach.cause} {breach.published} {breach.repetition && REPETITIONS[breach.repetition]}
           <span class="run-line mono">
             {linked ? <Link href={`/runs/${runPath(breach.run)}`}>{breach.run}</Link> : breach.run}
           </span>
@@ -142,6 +150,7 @@ export function Grounds({ card, linked = false }: { card: Scorecard; linked?: bo
         An aimed fault hit a request or fired on an event, such as an acknowledgement or an election. A kept promise
         held under these faults; a rarer bug may remain.
       </p>
+      {card.search && <SearchSoFar search={card.search} />}
     </div>
   );
 }

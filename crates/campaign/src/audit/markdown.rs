@@ -41,6 +41,7 @@ pub fn markdown(cards: &[Scorecard]) -> String {
             text(&card.answer),
             card.effort
         ));
+        lines.extend(card.search.iter().map(|search| text(&search.summary)));
         for (at, breach) in card.findings.iter().enumerate() {
             let told: Vec<&str> = breach
                 .example
@@ -48,6 +49,7 @@ pub fn markdown(cards: &[Scorecard]) -> String {
                 .chain(&breach.cause)
                 .chain(&breach.published)
                 .map(String::as_str)
+                .chain(breach.repetition.and_then(super::Repetition::sentence))
                 .collect();
             let gap = if at == 0 { "\n" } else { "" };
             lines.push(format!(

@@ -1,24 +1,30 @@
-//! An audit: a campaign that chooses its own runs, one after the other, until its time is spent.
+//! An audit: a campaign that chooses its own runs, one round after the other, until its time is spent.
 //!
-//! Its state is part of `campaign.json`, so it resumes like any campaign. The next run follows from that state and the seed.
+//! Its state is part of `campaign.json`, so it resumes like any campaign. The next round follows from that state and the seed.
 
+mod behaviour;
 pub mod blind;
-mod failovers;
 pub(crate) mod markdown;
 mod outcome;
 pub mod real;
-mod requests;
+mod rounds;
+mod schedule;
 mod scorecard;
 mod search;
+mod settings;
 mod strike;
+mod swarm;
+mod table;
 mod threats;
 mod timers;
-mod variety;
+mod written;
 
 pub use markdown::markdown;
-pub use scorecard::{Breach, Effort, Row, SCORECARD_SCHEMA, Scorecard, Standing};
+pub use scorecard::{Breach, Effort, Repetition, Row, SCORECARD_SCHEMA, Scorecard, Standing};
+pub use search::{Choice, Search};
 
 use crate::matrix::Resolved;
+use behaviour::Behaviour;
 use outcome::Outcome;
 use perjury_report::catalogue::brief::brief;
 use perjury_run::{Promise, ResolveContext, RunPlan, Settings, Span, Survey};
@@ -28,6 +34,7 @@ use perjury_worker::recovery::timeouts_ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 use strike::Strike;
 
@@ -46,6 +53,8 @@ pub const DECIDED_BY_AUDIT: [&str; 10] = [
 ];
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(24 * 3600);
+/// By how much a round may overrun the time limit before it is stopped, unless a tenth of the limit is more.
+const GRACE: Duration = Duration::from_secs(30);
 /// How many faults in a row a send outlasts. After a timeout librdkafka itself writes records twice, which says nothing about the cluster.
 const FAULTS_A_SEND: u64 = 4;
 
@@ -59,6 +68,9 @@ pub struct AuditPlan {
     pub fail_fast: bool,
     /// Whether faults come by the clock and one at a time, not on events or in pairs.
     pub by_clock: bool,
+    /// Whether it runs the schedules that were written for known bugs, besides those that it draws [default: true].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub written_schedules: Option<bool>,
     /// It stops once it has findings with all of these causes. They do not steer its search.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub until: Vec<String>,
@@ -88,20 +100,78 @@ pub struct Audit {
     /// Whether its runs end by showing that everything works again. Those of releases up to 0.4.0 did not.
     #[serde(default)]
     shows_recovery: bool,
+    #[serde(default)]
+    skips_written: bool,
     survey: Option<Survey>,
-    /// One for each run of the campaign.
-    rounds: Vec<Round>,
+    /// One for each run of the campaign. Releases up to 0.4.0 had one run in each round.
+    #[serde(rename = "rounds")]
+    turns: Vec<Turn>,
+    #[serde(default)]
+    behaviour: Behaviour,
 }
 
-/// One run of an audit.
+/// One run of an audit: the turn of a workload in a round.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Round {
+struct Turn {
     workload: Workload,
-    /// Each with the number of its last fault in the schedule.
+    /// The strikes that it aims, each with the number of its last fault in the schedule.
     strikes: Vec<(u32, Strike)>,
     /// How long its clients are to work.
     planned_ms: u64,
     outcome: Option<Outcome>,
+    /// The number of its round.
+    #[serde(default)]
+    round: Option<u32>,
+    /// How many rounds its cluster has had before.
+    #[serde(default)]
+    after: u32,
+    /// Whether no round may follow on that cluster.
+    #[serde(default)]
+    ends_cluster: bool,
+    /// Whether it only finds out what the cluster can do.
+    #[serde(default)]
+    is_survey: bool,
+    /// The settings that were drawn for it.
+    #[serde(default)]
+    drawn: settings::Values,
+    /// The bugs whose written schedules it follows.
+    #[serde(default)]
+    written: Vec<String>,
+    /// The signature of the finding whose run it repeats alone.
+    #[serde(default)]
+    repeats: Option<String>,
+}
+
+impl Turn {
+    fn of(plan: &RunPlan) -> Turn {
+        Turn {
+            workload: plan.worker.workload,
+            strikes: Vec::new(),
+            planned_ms: plan.worker.time_limit_ms,
+            outcome: None,
+            round: None,
+            after: 0,
+            ends_cluster: false,
+            is_survey: false,
+            drawn: settings::Values::new(),
+            written: Vec::new(),
+            repeats: None,
+        }
+    }
+}
+
+/// The faults that a user restricts an audit to.
+fn faults_named(names: &[String]) -> Result<Vec<Action>, String> {
+    let read = |name: &String| match name
+        .parse::<Action>()
+        .map_err(|why| format!("nemesis: {why}"))?
+    {
+        action if table::odds(action).is_some() => Ok(action),
+        action => Err(format!(
+            "an audit does not take {action}: it chooses the nodes itself, and uses no fault that damages disks or forges answers; try `perjury run --faults {action}`"
+        )),
+    };
+    names.iter().filter(|name| *name != "none").map(read).collect()
 }
 
 impl AuditPlan {
@@ -112,21 +182,21 @@ impl AuditPlan {
             ));
         }
         if faults.contains(&FaultKind::LoseTail.into())
-            && !bases.iter().any(failovers::tolerates_power_loss)
+            && !bases.iter().any(threats::tolerates_power_loss)
         {
             return Err("lose-tail destroys data, so an audit uses it only where other replicas promise to keep that: with --cluster kafka, acks=all and min.insync.replicas of 2 or more".into());
         }
         Ok(())
     }
 
-    /// The first run of an audit of the cluster in `settings`. It carries the audit's state.
+    /// The first round of an audit of the cluster in `settings`. Its first run carries the audit's state.
     pub(crate) fn begin(
         &self,
         name: &str,
         settings: &Settings,
         seed: u64,
         asked: ResolveContext<'_>,
-    ) -> Result<Resolved, String> {
+    ) -> Result<Vec<Resolved>, String> {
         let given = settings.names();
         if let Some(name) = given.iter().find(|name| DECIDED_BY_AUDIT.contains(&name.as_str())) {
             let hint = if ["time_limit", "fail_fast"].contains(&name.as_str()) {
@@ -140,7 +210,7 @@ impl AuditPlan {
         if !(Duration::from_secs(1)..=TIME_LIMIT_MAX).contains(&time_limit.0) {
             return Err("the time limit of an audit must be between 1s and 24h".into());
         }
-        let faults = settings.nemesis.as_deref().map(search::faults_named).transpose()?;
+        let faults = settings.nemesis.as_deref().map(faults_named).transpose()?;
         let (mut bases, mut ruled_out) = (Vec::new(), BTreeMap::new());
         for workload in workloads(settings) {
             let of_run = Settings {
@@ -175,19 +245,27 @@ impl AuditPlan {
             faults,
             has_strikes: true,
             shows_recovery: true,
+            skips_written: self.written_schedules == Some(false),
             survey: None,
-            rounds: Vec::new(),
+            turns: Vec::new(),
+            behaviour: Behaviour::default(),
         };
-        let first = audit.next().ok_or("there is no workload to run")?;
-        first.plan.validate()?;
-        Ok(Resolved { audit: Some(Box::new(audit)), ..first })
+        let mut round = audit.next(&[]);
+        round.iter().try_for_each(|run| run.plan.validate())?;
+        round.first_mut().ok_or("there is no workload to run")?.audit = Some(Box::new(audit));
+        Ok(round)
     }
 }
 
-/// Share groups need Java, so they are tried only if that or they were asked for.
+/// Share groups need Java. They are tried if that or they were asked for, or if Perjury starts Apache Kafka and no other client was.
 fn workloads(settings: &Settings) -> impl Iterator<Item = Workload> {
-    let has_java = settings.client.as_deref() == Some("java") || settings.client_version.is_some();
-    search::ORDER.into_iter().filter(move |one| {
+    let is_kafka =
+        settings.cluster.as_deref() == Some("kafka") && settings.client_command.is_none();
+    let has_java = settings
+        .client
+        .as_deref()
+        .map_or(is_kafka || settings.client_version.is_some(), |name| name == "java");
+    table::WORKLOADS.into_iter().map(|(one, _)| one).filter(move |one| {
         settings.workload.map_or(has_java || *one != Workload::Share, |only| only == *one)
     })
 }
@@ -218,6 +296,52 @@ impl Audit {
         self.outcomes().map(|(_, outcome)| outcome.took_ms).sum()
     }
 
+    fn left_ms(&self) -> u64 {
+        self.time_limit_ms.saturating_sub(self.spent_ms())
+    }
+
+    fn step_ms(&self) -> u64 {
+        self.time_limit_ms.div_ceil(behaviour::STEPS)
+    }
+
+    /// How long its present round may take. The first has the time that its cluster needs, however short the audit is.
+    pub(crate) fn patience(&self) -> Duration {
+        let first = self.bases.first().filter(|_| self.outcomes().all(|(turn, _)| turn.is_survey));
+        let least = first
+            .zip(self.turns.last())
+            .map(|(base, turn)| base.cluster.formation_limit_ms + turn.planned_ms);
+        Duration::from_millis(self.left_ms().max(least.unwrap_or(0)))
+            + GRACE.max(Duration::from_millis(self.time_limit_ms / 10))
+    }
+
+    /// The runs of each round that the cluster of this run has had, up to its own.
+    pub(crate) fn rounds_up_to(&self, run: usize) -> Vec<Range<usize>> {
+        let Some((last, after)) =
+            self.turns.get(run).and_then(|turn| Some((turn.round?, turn.after)))
+        else {
+            return Vec::new();
+        };
+        let start = |round: u32| self.turns.partition_point(|turn| turn.round < Some(round));
+        (last.saturating_sub(after)..=last).map(|round| start(round)..start(round + 1)).collect()
+    }
+
+    fn is_given(&self, setting: &str) -> bool {
+        self.given.iter().any(|name| name == setting)
+    }
+
+    fn has_found(&self, cause: &str) -> bool {
+        self.outcomes()
+            .flat_map(|(_, one)| &one.findings)
+            .any(|one| one.signature.as_deref() == Some(cause))
+    }
+
+    /// Whether no further run can show that this promise is kept.
+    fn is_settled(&self, promise: Promise) -> bool {
+        self.outcomes().any(|(_, one)| {
+            one.broken.contains_key(&promise) || one.unpromised.contains_key(&promise)
+        }) || scorecard::undermined_by(self, promise).is_some()
+    }
+
     /// The promises that its scorecard has.
     fn promises(&self) -> impl Iterator<Item = Promise> {
         let has_share = self.bases.iter().any(|base| base.worker.workload == Workload::Share)
@@ -240,8 +364,8 @@ impl Audit {
         })
     }
 
-    fn outcomes(&self) -> impl Iterator<Item = (&Round, &Outcome)> + Clone {
-        self.rounds.iter().filter_map(|round| Some((round, round.outcome.as_ref()?)))
+    fn outcomes(&self) -> impl Iterator<Item = (&Turn, &Outcome)> + Clone {
+        self.turns.iter().filter_map(|turn| Some((turn, turn.outcome.as_ref()?)))
     }
 
     /// The first violation of each kind, in the order in which they were found.
@@ -252,33 +376,52 @@ impl Audit {
         all.filter(|one| known.insert(one.signature.as_ref().unwrap_or(&one.anomaly))).collect()
     }
 
-    /// Takes in what its last run has shown. `problem` says why that did not end as planned.
-    pub(crate) fn learn(&mut self, dir: &RunDir, problem: Option<&str>, took: Option<Duration>) {
-        self.survey = self.survey.take().or_else(|| Survey::of(dir));
-        let before_ms = self.spent_ms();
-        if let Some(round) = self.rounds.last_mut() {
-            let took_ms = took.map_or(round.planned_ms, |took| Span(took).millis());
-            round.outcome = Some(Outcome::of(round, dir, problem, before_ms..before_ms + took_ms));
-        }
+    /// The runs of its last round whose outcomes it does not know yet.
+    pub(crate) fn open_runs(&self) -> Range<usize> {
+        self.outcomes().count()..self.turns.len()
     }
 
-    /// Its next run, unless it is over.
-    pub(crate) fn next(&mut self) -> Option<Resolved> {
-        let is_broken = self.outcomes().any(|(_, outcome)| !outcome.broken.is_empty());
-        let has_found = |cause: &String| {
-            self.findings().iter().any(|one| one.signature.as_ref() == Some(cause))
-        };
-        let has_found_all = !self.until.is_empty() && self.until.iter().all(has_found);
-        let is_unreachable = self.survey.is_none() && !self.rounds.is_empty();
-        if is_unreachable || has_found_all || (self.fail_fast && is_broken) {
-            return None;
+    /// Takes in what those runs have shown. Each comes with the reason why it did not end as planned.
+    pub(crate) fn learn(&mut self, runs: &[(RunDir, Option<&str>)], took: Option<Duration>) {
+        let (before_ms, open) = (self.spent_ms(), self.open_runs());
+        let took_ms =
+            took.map(|took| Span(took).millis()).or(self.turns.last().map(|turn| turn.planned_ms));
+        let during = before_ms..before_ms + took_ms.unwrap_or(0);
+        let mut seen = runs.first().map(|(dir, _)| behaviour::of_logs(dir)).unwrap_or_default();
+        for (at, (turn, (dir, problem))) in self.turns[open].iter_mut().zip(runs).enumerate() {
+            self.survey = self.survey.take().or_else(|| Survey::of(dir));
+            let history = outcome::history_of(dir);
+            seen.extend(history.iter().flat_map(behaviour::of_errors));
+            let outcome = Outcome::of(turn, (dir, history.as_ref()), *problem, during.end);
+            // The runs of a round share its time.
+            turn.outcome = Some(Outcome {
+                took_ms: if at == 0 { during.end - during.start } else { 0 },
+                ..outcome
+            });
         }
-        let (round, plan) = search::next(self)?;
-        self.rounds.push(round);
-        let (name, seed) = (plan.name.clone(), plan.worker.seed);
-        let summary =
-            format!("{} {} · seed {seed}", plan.cluster.driver, plan.worker.workload.as_str());
-        Some(Resolved { name, summary, seed, plan, audit: None })
+        let step_ms = self.step_ms();
+        self.behaviour.add(seen, during, step_ms);
+    }
+
+    /// The runs of its next round; none when it is over. `earlier` has the plans of all runs so far.
+    pub(crate) fn next(&mut self, earlier: &[RunPlan]) -> Vec<Resolved> {
+        let is_broken = self.outcomes().any(|(_, outcome)| !outcome.broken.is_empty());
+        let has_found_all =
+            !self.until.is_empty() && self.until.iter().all(|cause| self.has_found(cause));
+        let is_unreachable = self.survey.is_none() && !self.turns.is_empty();
+        if is_unreachable || has_found_all || (self.fail_fast && is_broken) {
+            return Vec::new();
+        }
+        let (turns, plans): (Vec<_>, Vec<_>) =
+            rounds::next(self, earlier).unwrap_or_default().into_iter().unzip();
+        self.turns.extend(turns);
+        let resolved = |plan: RunPlan| {
+            let (name, seed) = (plan.name.clone(), plan.worker.seed);
+            let summary =
+                format!("{} {} · seed {seed}", plan.cluster.driver, plan.worker.workload.as_str());
+            Resolved { name, summary, seed, plan, audit: None }
+        };
+        plans.into_iter().map(resolved).collect()
     }
 }
 

@@ -1,11 +1,11 @@
 //! What one run of an audit has shown. It is kept with the campaign, so a scorecard outlives the runs that are pruned.
 
-use super::Round;
+use super::Turn;
 use super::scorecard::Breach;
 use super::strike::Strike;
 use perjury_checker::finding::Finding;
 use perjury_checker::{Judgement, Report};
-use perjury_history::Maintenance;
+use perjury_history::{History, Maintenance};
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::catalogue::published::{Published, party};
 use perjury_report::harm::{self, Harm};
@@ -14,7 +14,6 @@ use perjury_store::RunDir;
 use perjury_worker::plan::Workload;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 /// Reasons of an unknown verdict that say only how hard a run was. A scorecard counts the witnessed faults itself.
 const OF_FAULTS: [&str; 3] =
@@ -29,6 +28,9 @@ pub(super) struct Outcome {
     pub(super) acknowledged: u64,
     /// The kinds of the witnessed faults, if writes were exposed to them.
     pub(super) faults: Vec<String>,
+    /// The round and the number of each. The runs of a round share the faults of brokers.
+    #[serde(default)]
+    pub(super) fault_ids: Vec<(u32, u64)>,
     /// How many of them fired on an event or hit a request.
     pub(super) aimed: u64,
     /// The strikes whose faults are among them.
@@ -57,17 +59,15 @@ pub(super) struct Outcome {
 }
 
 impl Outcome {
-    /// That of a run in these milliseconds of its audit.
+    /// That of a run which had ended after so many milliseconds of its audit.
     pub(super) fn of(
-        round: &Round,
-        dir: &RunDir,
+        turn: &Turn,
+        (dir, history): (&RunDir, Option<&History>),
         problem: Option<&str>,
-        during: Range<u64>,
+        at_ms: u64,
     ) -> Outcome {
-        let took_ms = during.end - during.start;
         let Ok(Some(report)) = dir.report::<Report>() else {
             return Outcome {
-                took_ms,
                 inconclusive: Some(problem.unwrap_or("it left no report").to_owned()),
                 ..Outcome::default()
             };
@@ -98,25 +98,26 @@ impl Outcome {
             // One that does not wait for an event has to come while its state lasts.
             (Some(first), Some(second)) => strike.event.is_some() || second.start < first.end,
         };
-        let struck = Vec::from_iter(round.strikes.iter().filter(came).map(|(_, strike)| *strike));
+        let struck = Vec::from_iter(turn.strikes.iter().filter(came).map(|(_, strike)| *strike));
         let rule_of = |promise: Promise| {
             let rule = report
                 .contract
                 .rules
                 .iter()
                 .find(|rule| rule.anomaly == promise.deciding_anomaly())?;
-            (tries(round.workload, promise) && rule.judgement != Judgement::Violation)
+            (tries(turn.workload, promise) && rule.judgement != Judgement::Violation)
                 .then(|| (promise, rule.rule.clone()))
         };
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
-        let all = breaches(&dir.id().to_string(), &report, round.workload, during.end);
+        let all = breaches(&dir.id().to_string(), &report, turn.workload, at_ms);
         let logged = report.findings.iter().filter(|one| one.anomaly == BROKER_EXCEPTION.name);
         Outcome {
-            took_ms,
+            took_ms: 0,
             operations: report.operations,
             inconclusive: missing.map(|reason| reason.message.clone()).or(unfinished),
             acknowledged: fates.acknowledged,
             faults: witnessed().map(|fault| fault.f.clone()).collect(),
+            fault_ids: witnessed().filter_map(|fault| Some((turn.round?, fault.fault))).collect(),
             aimed: struck.iter().filter(|one| one.event.is_some() || one.api.is_some()).count()
                 as u64,
             struck,
@@ -128,7 +129,7 @@ impl Outcome {
                 .flat_map(|(one, promises)| promises.iter().map(|promise| (*promise, one.clone())))
                 .collect(),
             exceptions: Some(logged.map(|one| one.signature.clone()).collect()),
-            unexercised: unexercised(dir, &report),
+            unexercised: unexercised(history, &report),
             unpromised: Promise::ALL.into_iter().filter_map(rule_of).collect(),
             lost: fates.lost,
             duplicated: fates.duplicated,
@@ -137,12 +138,23 @@ impl Outcome {
     }
 }
 
-fn unexercised(dir: &RunDir, report: &Report) -> Vec<Promise> {
-    let file = std::fs::File::open(dir.history_path()).ok().map(std::io::BufReader::new);
-    let history =
-        file.and_then(|file| perjury_history::formats::read_any(file, "history.jsonl", None).ok());
+pub(super) fn history_of(dir: &RunDir) -> Option<History> {
+    let file = std::io::BufReader::new(std::fs::File::open(dir.history_path()).ok()?);
+    perjury_history::formats::read_any(file, "history.jsonl", None).ok()
+}
+
+/// The kinds of the witnessed faults of these runs. One that hit several counts once.
+pub(super) fn faults_of<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<&'a String> {
+    let mut known = std::collections::BTreeSet::new();
+    let all = outcomes.flat_map(|one| {
+        one.faults.iter().enumerate().map(|(at, kind)| (one.fault_ids.get(at), kind))
+    });
+    all.filter(|(id, _)| id.is_none_or(|id| known.insert(id))).map(|(_, kind)| kind).collect()
+}
+
+fn unexercised(history: Option<&History>, report: &Report) -> Vec<Promise> {
     let exercised =
-        history.map(|history| perjury_checker::exercised(report, &history)).unwrap_or_default();
+        history.map(|history| perjury_checker::exercised(report, history)).unwrap_or_default();
     Promise::ALL
         .into_iter()
         .filter(|promise| !exercised.contains(&promise.deciding_anomaly()))
@@ -177,6 +189,7 @@ pub(super) fn breaches(
                 .map(|cause| party(cause).to_owned()),
             published: published.map(|bug| bug.to_string()),
             found_after_ms: Some(at_ms),
+            repetition: None,
         };
         Some((breach, promises(report, finding, workload)))
     }));

@@ -1,7 +1,8 @@
 //! The result of an audit: one row for each promise.
 
 use super::Audit;
-use super::outcome::Outcome;
+use super::outcome::{Outcome, faults_of};
+use super::search::Search;
 use super::strike::Strike;
 use super::threats::Threat;
 use crate::campaign_store::Campaign;
@@ -57,6 +58,9 @@ pub struct Scorecard {
     pub findings: Vec<Breach>,
     /// Why nothing could be tested, if the cluster never answered.
     pub problem: Option<String>,
+    /// How far its search has got.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub search: Option<Search>,
     #[serde(skip)]
     filter: Filter,
 }
@@ -125,10 +129,11 @@ pub struct Effort {
 }
 
 impl Effort {
-    fn of<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Effort {
+    fn of<'a>(outcomes: impl Iterator<Item = &'a Outcome> + Clone) -> Effort {
+        let faults = faults_of(outcomes.clone()).len() as u64;
         outcomes.fold(Effort::default(), |all, one| Effort {
             runs: all.runs + 1,
-            faults: all.faults + one.faults.len() as u64,
+            faults,
             aimed: all.aimed + one.aimed,
             records: all.records + one.acknowledged,
         })
@@ -174,6 +179,55 @@ pub struct Breach {
     /// How long the audit had taken by the end of that run, in milliseconds.
     #[serde(default)]
     pub found_after_ms: Option<u64>,
+    /// What became of repeating that run alone. Only the findings of runs in rounds have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repetition: Option<Repetition>,
+}
+
+/// Whether a finding shows when its run is repeated alone on a new cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Repetition {
+    /// It showed again.
+    Showed,
+    /// It did not.
+    DidNotShow,
+    /// There was no time to try.
+    NotTried,
+}
+
+impl Repetition {
+    fn of(audit: &Audit, finding: &Breach) -> Option<Repetition> {
+        audit.outcomes().find(|(_, one)| one.findings.contains(finding))?.0.round?;
+        let again = audit
+            .outcomes()
+            .find(|(turn, _)| turn.repeats.is_some() && turn.repeats == finding.signature);
+        Some(match again {
+            Some((_, one))
+                if one.findings.iter().any(|other| other.signature == finding.signature) =>
+            {
+                Repetition::Showed
+            }
+            Some((_, one)) if one.inconclusive.is_none() => Repetition::DidNotShow,
+            _ => Repetition::NotTried,
+        })
+    }
+
+    /// As a sentence, unless there is nothing to say.
+    #[must_use]
+    pub fn sentence(self) -> Option<&'static str> {
+        match self {
+            Repetition::Showed => Some("It showed again when its run was repeated alone."),
+            Repetition::DidNotShow => Some("It did not show when its run was repeated alone."),
+            Repetition::NotTried => None,
+        }
+    }
+
+    /// The command that repeats the finding, without its run.
+    #[must_use]
+    pub fn command(self) -> &'static str {
+        if self == Repetition::Showed { "perjury replay" } else { "perjury replay --rounds" }
+    }
 }
 
 impl Breach {
@@ -213,7 +267,7 @@ impl Scorecard {
                 .filter(|one| one.inconclusive.is_none() || !one.broken.is_empty())
         };
         let mut faults = BTreeMap::new();
-        for kind in counted().flat_map(|one| &one.faults) {
+        for kind in faults_of(counted()) {
             *faults.entry(kind.clone()).or_default() += 1;
         }
         let (cluster, settings) = subject(audit);
@@ -231,7 +285,12 @@ impl Scorecard {
                 |why| format!("The cluster could not be tested. {}", capital(why)),
             ),
             problem: problem(audit).cloned(),
-            findings: audit.findings().into_iter().cloned().collect(),
+            findings: audit
+                .findings()
+                .into_iter()
+                .map(|one| Breach { repetition: Repetition::of(audit, one), ..one.clone() })
+                .collect(),
+            search: Search::of(audit),
             spent_ms: audit.spent_ms(),
             time_limit_ms: audit.time_limit_ms,
             effort: Effort::of(counted()),
@@ -403,7 +462,7 @@ fn breach(audit: &Audit, promise: Promise) -> Option<&Breach> {
 }
 
 /// The broken promise without which this one cannot be kept.
-fn undermined_by(audit: &Audit, promise: Promise) -> Option<Promise> {
+pub(super) fn undermined_by(audit: &Audit, promise: Promise) -> Option<Promise> {
     let foundations: &[_] = match promise {
         Promise::AtomicTransactions => &[Promise::Isolation],
         Promise::ExactlyOnce => &[Promise::Isolation, Promise::AtomicTransactions],
@@ -470,7 +529,7 @@ fn broken_by(audit: &Audit, promise: Promise, first: &Breach) -> String {
 
 fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let tried =
-        || audit.outcomes().filter(|(round, _)| tries(round.workload, promise)).map(|(_, one)| one);
+        || audit.outcomes().filter(|(turn, _)| tries(turn.workload, promise)).map(|(_, one)| one);
     let conclusive = || tried().filter(|one| one.inconclusive.is_none());
     let breach = breach(audit, promise).cloned();
     let rule = tried().find_map(|one| one.unpromised.get(&promise));
@@ -538,7 +597,7 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
 /// Why a promise was not tested.
 fn untested(audit: &Audit, promise: Promise, is_over: bool) -> Option<String> {
     let last = |all: bool| {
-        audit.outcomes().filter(|(round, _)| all || tries(round.workload, promise)).last()
+        audit.outcomes().filter(|(turn, _)| all || tries(turn.workload, promise)).last()
     };
     let why = match last(audit.survey.is_none()) {
         Some((_, Outcome { inconclusive: Some(why), .. })) => why,

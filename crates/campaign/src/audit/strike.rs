@@ -1,6 +1,5 @@
 //! A strike: a state that the cluster is put into, an event, and the fault that fires on it.
 
-use super::requests::Api;
 use perjury_history::Maintenance;
 use perjury_worker::plan::{Action, FaultKind, PlannedFault, Target, Trigger};
 use serde::{Deserialize, Serialize};
@@ -10,13 +9,61 @@ use std::collections::BTreeMap;
 const LATE_MS: u64 = 1_000;
 /// How many requests to each node are late at a time. Each meets its client at another point.
 const LATE_REQUESTS: u32 = 5;
+/// How many milliseconds longer a long fault lasts, so that the other replicas roll and clean their logs meanwhile.
+const LONGER_MS: u64 = 9_500;
+/// For how many milliseconds before the end requests are held that arrive after it.
+pub(super) const ENDING_MS: u64 = 2_500;
 /// About how many milliseconds it takes to hit a request and to see the next write.
 const SLACK_MS: u64 = 250;
 
-/// What the cluster is going through when a fault strikes.
+/// An API, by its name in Kafka's protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Api {
+    Produce,
+    InitProducerId,
+    AddPartitionsToTxn,
+    AddOffsetsToTxn,
+    TxnOffsetCommit,
+    EndTxn,
+    OffsetCommit,
+    JoinGroup,
+    SyncGroup,
+    DeleteRecords,
+    ShareAcknowledge,
+    ShareFetch,
+}
+
+impl Api {
+    /// Whether Kafka promises that a late or a second copy does no harm. It does for the requests of producers (KIP-98).
+    fn tolerates_copies(self) -> bool {
+        !matches!(
+            self,
+            Api::OffsetCommit
+                | Api::JoinGroup
+                | Api::SyncGroup
+                | Api::DeleteRecords
+                | Api::ShareAcknowledge
+                | Api::ShareFetch
+        )
+    }
+
+    /// Whether a fault of this kind can be aimed at it.
+    pub(super) fn takes(self, kind: FaultKind) -> bool {
+        match kind {
+            FaultKind::DropRequest | FaultKind::DropResponse | FaultKind::HoldResponse => true,
+            FaultKind::LateRequest | FaultKind::HoldRequest | FaultKind::DuplicateRequest => {
+                self.tolerates_copies()
+            }
+            _ => false,
+        }
+    }
+}
+
+/// What the cluster is going through when a fault strikes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum State {
+    #[default]
     Healthy,
     LeaderDown,
     /// The leader dies with an acknowledgement on its way, and starts again at once.
@@ -67,12 +114,17 @@ impl State {
 /// One combination of state, event and fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Strike {
+    #[serde(default)]
     pub(super) state: State,
     pub(super) event: Option<Trigger>,
     pub(super) action: Action,
     pub(super) target: Target,
     /// Whether the fault is healed before the cluster notices it.
+    #[serde(default)]
     pub(super) brief: bool,
+    /// Whether it lasts until the others have gone far ahead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) long: bool,
     /// The requests that a fault of single frames hits.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) api: Option<Api>,
@@ -96,8 +148,14 @@ impl Strike {
             action: kind.into(),
             target,
             brief: false,
+            long: false,
             api: None,
         }
+    }
+
+    /// A short fault of one API's frames.
+    pub(super) fn of_requests(kind: FaultKind, api: Api) -> Strike {
+        Strike { api: Some(api), brief: true, ..Strike::plain(kind, Target::All) }
     }
 
     /// What the nemesis does for it.
@@ -107,11 +165,6 @@ impl Strike {
 
     pub(super) fn kills(self) -> bool {
         self.actions().any(|action| action == FaultKind::Kill)
-    }
-
-    /// Whether it kills one node of a healthy cluster.
-    pub(super) fn kills_one(self) -> bool {
-        self.kills() && self.state == State::Healthy && self.target != Target::All
     }
 
     /// Whether it aims a kill at the coordinator of the workload's group.
@@ -124,12 +177,6 @@ impl Strike {
         self.state == State::CoordinatorDown || (self.action == FaultKind::Kill && is_hit)
     }
 
-    /// Rebalances are seconds apart.
-    pub(super) fn waits_for_rebalance(self) -> bool {
-        self.event == Some(Trigger::Rebalance)
-            || matches!(self.api, Some(Api::JoinGroup | Api::SyncGroup))
-    }
-
     /// Whether state, event and fault are the same, whichever nodes are hit.
     pub(super) fn is_like(self, other: Strike) -> bool {
         self == Strike { target: self.target, ..other }
@@ -137,7 +184,9 @@ impl Strike {
 
     fn lasts(self, pace: Pace) -> u64 {
         match self.action {
+            _ if self.state == State::Ending => ENDING_MS,
             Action::Fault(FaultKind::LateRequest) => LATE_MS,
+            _ if self.long => pace.fault + LONGER_MS,
             _ if self.brief => pace.fault / 20,
             _ if self.target == Target::Followers => pace.fault / 4,
             _ => pace.fault,

@@ -1,14 +1,25 @@
 //! The faults that could break each promise. It is kept only if it held under all of them.
 
 use super::Audit;
-use super::failovers::tolerates_power_loss;
 use super::outcome::Outcome;
-use super::requests::Api;
-use super::strike::State;
-use perjury_run::Promise;
-use perjury_worker::plan::{FaultKind, Trigger};
+use super::strike::{Api, State, Strike};
+use super::table::requests;
+use perjury_history::Acks;
+use perjury_run::promises::tries;
+use perjury_run::{Promise, RunPlan};
+use perjury_worker::plan::{FaultKind, Target, Trigger, Workload};
 
-#[derive(Debug, Clone, Copy)]
+/// Whether a broker of this cluster has unflushed records to lose, and the others promise to make up for that.
+pub(super) fn tolerates_power_loss(plan: &RunPlan) -> bool {
+    let (topic, cluster) = (&plan.worker.topic, &plan.cluster);
+    cluster.fsync_before_ack() == Some(false)
+        && cluster.upgrade_to.is_none()
+        && plan.worker.client.acks == Acks::All
+        && topic.min_insync_replicas > 1
+        && !topic.unclean_leader_election
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Threat {
     Crash,
     /// A leader has appended a batch and crashes before it answers, so the retry meets one that has to recognise the batch from its log.
@@ -55,6 +66,53 @@ impl Threat {
             Promise::ShareDelivery => &[Crash, LostAnswer(Api::ShareAcknowledge)],
             Promise::GroupOwnership => &[Outage],
         }
+    }
+
+    /// Those that a run of this workload could add for a promise that is not broken yet.
+    pub(super) fn missing(audit: &Audit, workload: Workload) -> Vec<Threat> {
+        let mut all = Vec::new();
+        for promise in audit
+            .promises()
+            .filter(|promise| tries(workload, *promise) && !audit.is_settled(*promise))
+        {
+            let runs = || {
+                audit.outcomes().filter(|(turn, one)| {
+                    tries(turn.workload, promise) && one.inconclusive.is_none()
+                })
+            };
+            for threat in Threat::to(promise, audit) {
+                let is_own = match threat {
+                    Threat::LostAnswer(api) | Threat::Late(api) => requests(workload).contains(api),
+                    Threat::CrashBeforeAnswer | Threat::PowerLoss => {
+                        requests(workload).contains(&Api::Produce) && !workload.is_transactional()
+                    }
+                    _ => true,
+                };
+                if is_own && !all.contains(threat) && !runs().any(|(_, one)| threat.came_in(one)) {
+                    all.push(*threat);
+                }
+            }
+        }
+        all
+    }
+
+    /// The strike that brings it about, unless any kill does, or none is needed.
+    pub(super) fn strike(self) -> Option<Strike> {
+        Some(match self {
+            Threat::Crash | Threat::Outage | Threat::Cleaning => return None,
+            Threat::CrashBeforeAnswer => Strike {
+                event: Some(Trigger::LostAck),
+                ..Strike::plain(FaultKind::Kill, Target::Involved)
+            },
+            Threat::CoordinatorCrash => Strike::plain(FaultKind::Kill, Target::Coordinator),
+            Threat::PowerLoss => Strike {
+                state: State::FollowersOut,
+                brief: true,
+                ..Strike::plain(FaultKind::LoseTail, Target::Leader)
+            },
+            Threat::LostAnswer(api) => Strike::of_requests(FaultKind::DropResponse, api),
+            Threat::Late(api) => Strike::of_requests(FaultKind::LateRequest, api),
+        })
     }
 
     /// Whether a run witnessed it.

@@ -14,9 +14,17 @@ const SHORTENED: [(&str, &str); 8] = [
     ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "1000"),
 ];
 
+/// A member of a group under KIP-848 gets its timeouts from the broker, whose default would outlast a round.
+const OF_GROUPS: [(&str, &str); 4] = [
+    ("group.consumer.heartbeat.interval.ms", "500"),
+    ("group.consumer.min.heartbeat.interval.ms", "500"),
+    ("group.consumer.min.session.timeout.ms", "6000"),
+    ("group.consumer.session.timeout.ms", "6000"),
+];
+
 /// These settings, completed for an audit. An upgrade keeps the usual ones, since its time goes into restarts.
 pub(super) fn shortened(settings: &Settings) -> Settings {
-    let is_ours = |pair: &Pair| SHORTENED.iter().any(|(key, _)| *key == pair.key);
+    let is_ours = |pair: &Pair| SHORTENED.iter().chain(&OF_GROUPS).any(|(key, _)| *key == pair.key);
     // The timers have to fit each other, so whoever sets one decides on all.
     if settings.cluster.as_deref() != Some("kafka")
         || settings.upgrade_to.is_some()
@@ -26,7 +34,11 @@ pub(super) fn shortened(settings: &Settings) -> Settings {
     }
     let ours = Settings {
         cluster_set: Some(
-            SHORTENED.map(|(key, value)| Pair { key: key.into(), value: value.into() }).into(),
+            SHORTENED
+                .into_iter()
+                .chain(OF_GROUPS)
+                .map(|(key, value)| Pair { key: key.into(), value: value.into() })
+                .collect(),
         ),
         fault_duration: Some(Span::of_millis(2_500)),
         nemesis_interval: Some(Span::of_millis(9_000)),

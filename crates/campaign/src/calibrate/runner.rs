@@ -118,12 +118,12 @@ impl CalibrationRunner {
         for n in 0..self.parallel.max(1) {
             let store = path.join("runs").join(format!("lane-{n}"));
             let lane = Lane {
-                executor: ProcessExecutor {
-                    program: self.program.clone(),
-                    store: store.clone(),
-                    clusters: Arc::default(),
-                    agreed: BTreeSet::new(),
-                },
+                executor: ProcessExecutor::new(
+                    self.program.clone(),
+                    store.clone(),
+                    Arc::default(),
+                    BTreeSet::new(),
+                ),
                 store,
                 left: Arc::clone(&left),
                 stop: stop.clone(),

@@ -1,4 +1,5 @@
 //! An excuse needs its event: the same answers are legal with it, and a violation without.
+#![cfg(test)]
 
 use crate::support::judge;
 use perjury_checker::{Judgement, Report};

@@ -67,6 +67,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         return show(&plan);
     }
     let job = Job {
+        rounds: Vec::new(),
         plan,
         store: &args.store,
         into: None,

@@ -25,13 +25,16 @@ pub(crate) struct Args {
     /// Inject faults by the clock and one at a time, not on events or in pairs.
     #[arg(long)]
     by_clock: bool,
+    /// Draw every fault, and leave out the schedules that were written for known bugs.
+    #[arg(long)]
+    no_written_schedules: bool,
     /// Do not fail for violations that match published bugs. The scorecard still shows them.
     #[arg(long, conflicts_with = "fail_fast")]
     accept_published: bool,
     /// Print the scorecards of earlier audits instead, side by side [default: the newest].
     ///
     /// Each is an identifier from `perjury campaign list`, or a name for its newest audit.
-    #[arg(long, value_name = "AUDIT", num_args = 0..=4, conflicts_with_all = ["Settings", "by_clock", "seed", "name"])]
+    #[arg(long, value_name = "AUDIT", num_args = 0..=4, conflicts_with_all = ["Settings", "by_clock", "no_written_schedules", "seed", "name"])]
     show: Option<Vec<String>>,
     /// Seed of every random choice [default: a random one, which is printed].
     #[arg(long, value_parser = clap::value_parser!(u64).range(..=i64::MAX.unsigned_abs()))]
@@ -70,7 +73,7 @@ fn for_audit(arg: Arg) -> Arg {
             "Use only these faults, comma-separated [default: all that are possible and that the cluster promises to survive]"
         }
         "upgrade_to" => {
-            "Upgrade Apache Kafka to this version in every run, one node after the other"
+            "Upgrade Apache Kafka to this version in every round, one node after the other"
         }
         "send_timeout" => {
             "How long a send may take; after that its outcome is unknown [default: as long as four faults, and at least 10s]"
@@ -129,6 +132,7 @@ impl Args {
             time_limit: settings.time_limit.take(),
             fail_fast: settings.fail_fast.take() == Some(true),
             by_clock: self.by_clock,
+            written_schedules: self.no_written_schedules.then_some(false),
             until: Vec::new(),
         };
         let seed = self.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));

@@ -476,8 +476,11 @@ async fn show_progress(campaigns: &CampaignStore, id: &str) {
                 count(Standing::Broken),
                 count(Standing::Kept)
             );
+            let running = campaign.runs.iter().filter(|run| run.state == RunState::Running);
+            let workloads =
+                Vec::from_iter(running.filter_map(|run| run.setting().rsplit(' ').next()));
             meter.show(
-                &format!("run {}, {}", run.index + 1, run.setting()),
+                &format!("testing {}", workloads.join(", ")),
                 Some((spent.min(limit), limit)),
                 &promises,
             );
@@ -500,12 +503,7 @@ pub(super) fn executor(
     clusters: Arc<MachineClusters>,
     agreed: BTreeSet<Access>,
 ) -> Result<ProcessExecutor> {
-    Ok(ProcessExecutor {
-        program: std::env::current_exe()?,
-        store: store.to_owned(),
-        clusters,
-        agreed,
-    })
+    Ok(ProcessExecutor::new(std::env::current_exe()?, store.to_owned(), clusters, agreed))
 }
 
 /// Tells how a campaign has ended, and returns its exit code. Invalid beats unknown beats valid; a run without a verdict is

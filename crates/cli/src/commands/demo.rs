@@ -80,6 +80,7 @@ fn make(args: &Args, quiet: bool, name: &str, bugs: &[&str]) -> Result<Verdict> 
     let clusters = Clusters::default();
     let plan = settings.resolve(Some(name), args.seed, clusters.for_author(Author::User));
     let job = Job {
+        rounds: Vec::new(),
         plan: plan.map_err(usage)?,
         store: &args.store,
         into: None,

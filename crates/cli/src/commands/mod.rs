@@ -19,6 +19,7 @@ pub(crate) mod leftovers;
 pub(crate) mod manuals;
 pub(crate) mod open;
 pub(crate) mod real;
+mod rounds;
 pub(crate) mod run;
 pub(crate) mod runs;
 pub(crate) mod schema;

@@ -15,8 +15,8 @@ use anyhow::Result;
 use perjury_campaign::calibrate::{Calibrations, power};
 use perjury_checker::Report;
 use perjury_run::{
-    Access, Author, CheckConfig, Clusters, Console, Finished, NAMED_RUNS, NamedRun, RunError,
-    RunPlan, Settings, Stop, warnings,
+    Access, Author, CheckConfig, Clusters, Console, Finished, NAMED_RUNS, NamedRun, Rounds,
+    RunError, RunPlan, Settings, Stop, warnings,
 };
 use perjury_store::Subject;
 use perjury_store::{RunId, Store};
@@ -61,6 +61,9 @@ pub(crate) struct Args {
     /// Stop early when standard input is closed, which means that the parent process has exited.
     #[arg(long, hide = true)]
     until_stdin_closes: bool,
+    /// Execute the rounds of an audit, whose runs each line of standard input names.
+    #[arg(long, hide = true, conflicts_with = "plan")]
+    rounds_from_stdin: bool,
     /// Print the resolved plan and exit.
     #[arg(long)]
     dry_run: bool,
@@ -86,6 +89,9 @@ impl Console for Stderr {
 }
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
+    if args.rounds_from_stdin {
+        return super::rounds::serve(&args.store, quiet);
+    }
     let (mut plan, mut check_config) = (planned(args)?, args.check_config.check_config([])?);
     plan.check_options.append(&mut check_config.arguments);
     let known = args.known.read()?;
@@ -99,6 +105,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     }
     let job = Job {
         plan,
+        rounds: Vec::new(),
         store: &args.store,
         into: args.into.as_ref(),
         check_config,
@@ -219,6 +226,8 @@ pub(super) fn accept(
 /// A run to execute.
 pub(super) struct Job<'a> {
     pub(super) plan: RunPlan,
+    /// The rounds that its cluster is to have. It takes part in the last, and runs alone if there is none.
+    pub(super) rounds: Vec<Vec<RunPlan>>,
     pub(super) store: &'a Path,
     pub(super) into: Option<&'a RunId>,
     pub(super) check_config: CheckConfig,
@@ -240,6 +249,10 @@ impl Job<'_> {
             let stop = signals::stop_of_run()?;
             if self.until_stdin_closes {
                 stop_when_stdin_closes(stop.clone());
+            }
+            if !self.rounds.is_empty() {
+                let rounds = Rounds::new(&store, &this, &check_config, &stop, &console);
+                return Ok(super::rounds::repeat(rounds, &self.rounds, &self.plan, &stop).await);
             }
             let run = perjury_run::run(
                 &self.plan,
@@ -294,7 +307,7 @@ impl Job<'_> {
 }
 
 /// Adds the estimate from the store's newest calibration.
-fn calibrated(check_config: CheckConfig, store: &Store) -> CheckConfig {
+pub(super) fn calibrated(check_config: CheckConfig, store: &Store) -> CheckConfig {
     let calibrations = Calibrations::of(store);
     let said = move |plan: &_, coverage: &_| {
         calibrations.latest().map(|known| power(&known, plan, Some(coverage)))

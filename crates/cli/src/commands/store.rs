@@ -69,6 +69,9 @@ pub(crate) struct Replay {
     /// Use the driver that this shell command starts instead.
     #[arg(long, value_name = "CMD", conflicts_with = "at")]
     client_command: Option<perjury_secrets::Private>,
+    /// For a run of an audit: also repeat the workloads beside it, and the earlier rounds on its cluster.
+    #[arg(long, conflicts_with_all = ["at", "dry_run"])]
+    rounds: bool,
     /// Print the plan and do nothing.
     #[arg(long)]
     dry_run: bool,
@@ -107,6 +110,31 @@ pub(crate) fn prune(args: &Prune) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// The plans of the other runs on the cluster of an audit's run.
+fn rounds_of(args: &Replay, clusters: &Clusters) -> Result<Vec<Vec<RunPlan>>> {
+    let places = [stores::located(Path::new(&args.run), &args.store), args.store.join(&args.run)];
+    let of_audit = |dir: PathBuf| {
+        let name = |path: &Path| Some(path.file_name()?.to_str()?.to_owned());
+        let id = perjury_store::RunId::new(&name(dir.parent()?)?, &name(&dir)?).ok()?;
+        let store = stores::there(dir.parent()?.parent()?).ok()?;
+        perjury_campaign::CampaignStore::open(std::sync::Arc::new(store)).ok()?.rounds_of(&id)
+    };
+    let rounds = places
+        .iter()
+        .find_map(|place| place.canonicalize().ok())
+        .and_then(of_audit)
+        .filter(|all| !all.is_empty());
+    let mut rounds = rounds.ok_or_else(|| {
+        usage(format!("{} is not a run in the rounds of an audit: leave out --rounds", args.run))
+    })?;
+    let consent = run::Consent::of(args.yes, false);
+    rounds
+        .iter_mut()
+        .flatten()
+        .try_for_each(|plan| run::accept(plan, args.binary.as_deref(), clusters, consent))?;
+    Ok(rounds)
+}
+
 /// Runs exactly the plan of a run again.
 pub(crate) fn replay(args: &Replay, quiet: bool) -> Result<ExitCode> {
     let mut plan: RunPlan = serde_json::from_slice(&plan_of(&args.run, &args.store)?)
@@ -142,6 +170,7 @@ pub(crate) fn replay(args: &Replay, quiet: bool) -> Result<ExitCode> {
     let of_name = format!("{}/", plan.name);
     let job = run::Job {
         plan,
+        rounds: if args.rounds { rounds_of(args, &clusters)? } else { Vec::new() },
         store: &args.store,
         into: None,
         check_config: CheckConfig::default(),

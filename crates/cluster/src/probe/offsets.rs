@@ -139,6 +139,29 @@ impl Connection {
         Ok((NodeId(answer.node_id.0), format!("{}:{}", answer.host, answer.port)))
     }
 
+    /// The active controller. In KRaft mode a Metadata response names a random broker in its place (KIP-590).
+    ///
+    /// # Errors
+    /// [`ProbeError`].
+    pub async fn quorum_leader(&mut self, deadline: Instant) -> Result<NodeId, ProbeError> {
+        use kafka_protocol::messages::describe_quorum_request::{
+            DescribeQuorumRequest, PartitionData, TopicData,
+        };
+        let version = self.version::<DescribeQuorumRequest>(0, 0)?;
+        let log = TopicData::default()
+            .with_topic_name(topic_name("__cluster_metadata"))
+            .with_partitions(vec![PartitionData::default()]);
+        let request = DescribeQuorumRequest::default().with_topics(vec![log]);
+        let answer = self.request(&request, version, deadline).await?;
+        self.check(answer.error_code, None)?;
+        let quorum = answer.topics.iter().flat_map(|topic| &topic.partitions).next();
+        self.check(
+            quorum.map_or(ResponseError::UnknownTopicOrPartition.code(), |one| one.error_code),
+            None,
+        )?;
+        Ok(NodeId(quorum.map_or(-1, |one| one.leader_id.0)))
+    }
+
     /// Fetches a group's offsets as a `read_committed` consumer does (KIP-447). Clients retry while a transaction is open, and do not
     /// say why.
     ///

@@ -54,7 +54,7 @@ impl FrameFaults<'_> {
         let went_elsewhere = || {
             !link.has_hit(rule) && proxy.each(|_, _| true).iter().any(|other| other.has_hit(rule))
         };
-        while !effect(rule, &before, &link.counts())
+        while !(link.has_hit(rule) && effect(rule, &before, &link.counts()))
             && !went_elsewhere()
             && Instant::now() < deadline
         {
@@ -86,7 +86,8 @@ impl FrameFaults<'_> {
             since(|c| c.changed),
         );
         let what = format!("the link between clients and node {node}");
-        let shows = effect(rule, before, &after);
+        // The counters also count what the rules for other clients do meanwhile.
+        let shows = link.has_hit(rule) && effect(rule, before, &after);
         sight(what, "nothing hit", text, self.clock.now_ns(), shows)
     }
 
@@ -183,7 +184,7 @@ fn rule(kind: FaultKind, settings: &FaultSettings) -> Result<FrameRule, DriverEr
     }
     let api = api_number(asked).map_err(DriverError::Settings)?;
     let frames = (settings.frames > 0).then_some(settings.frames);
-    Ok(FrameRule { api, direction, action, frames })
+    Ok(FrameRule { api, direction, action, frames, client: settings.client })
 }
 
 /// Whether what the sockets carried differs in the way that the rule wants. What is read off one

@@ -1,6 +1,7 @@
 //! One link: a proxy port in front of a port of a node.
 
 use super::frame::Frame;
+use super::frame::RequestHead;
 use super::pump;
 use super::rewrite::Detours;
 use super::rules::{Direction, FrameAction, FrameRule, Rules};
@@ -96,8 +97,12 @@ impl LinkState {
     }
 
     /// What is done to a frame of this API.
-    pub(super) fn hit(&self, api: i16, direction: Direction) -> Option<(u64, FrameAction)> {
-        let hit = self.rules.lock().hit(api, direction);
+    pub(super) fn hit(
+        &self,
+        head: RequestHead,
+        direction: Direction,
+    ) -> Option<(u64, FrameAction)> {
+        let hit = self.rules.lock().hit(head, direction);
         self.count(|counts| counts.hit += u64::from(hit.is_some()));
         hit
     }

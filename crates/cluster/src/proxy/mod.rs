@@ -20,7 +20,7 @@ mod tap;
 mod tripwire;
 
 pub(crate) use faults::FrameFaults;
-pub use frame::api_number;
+pub use frame::{ClientId, api_number};
 pub use link::{Link, LinkConditions, LinkCounts};
 pub use rules::{Direction, FrameAction, FrameRule};
 pub use tap::{Fate, Passage, Tap};

@@ -135,7 +135,7 @@ impl Connection<'_> {
                     continue;
                 }
             }
-            let hit = self.state.hit(head.api, Direction::Up);
+            let hit = self.state.hit(head, Direction::Up);
             match hit {
                 Some((_, FrameAction::Drop)) => {
                     self.state.count(|counts| counts.dropped += 1);
@@ -181,7 +181,7 @@ impl Connection<'_> {
     async fn tapped(&self, head: RequestHead, frame: &Frame) -> Passage {
         let Some((tap, node)) = &self.state.tap else { return UNSEEN };
         match decode::request(head, frame, tap.oldest(head.api)) {
-            Some(request) => tap.request(*node, request).await,
+            Some(request) => tap.request_of(head.client, *node, request).await,
             None => UNSEEN,
         }
     }
@@ -266,7 +266,7 @@ impl Connection<'_> {
         down: &mpsc::Sender<Outgoing>,
     ) -> io::Result<bool> {
         let mut outgoing = self.outgoing(self.readdressed(head, frame));
-        match self.state.hit(head.api, Direction::Down) {
+        match self.state.hit(head, Direction::Down) {
             Some((_, FrameAction::Drop)) => {
                 self.state.count(|counts| counts.dropped += 1);
                 return Ok(false);

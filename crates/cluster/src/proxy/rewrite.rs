@@ -256,7 +256,12 @@ mod tests {
     use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 
     fn head(api: ApiKey, version: i16) -> RequestHead {
-        RequestHead { api: api as i16, version, correlation: 7 }
+        RequestHead {
+            api: api as i16,
+            version,
+            correlation: 7,
+            client: crate::proxy::ClientId::of(b""),
+        }
     }
 
     fn framed<R: Encodable + HeaderVersion>(version: i16, body: &R) -> Frame {

@@ -1,5 +1,6 @@
 //! What a link does to frames of one API.
 
+use super::frame::{ClientId, RequestHead};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -43,6 +44,8 @@ pub struct FrameRule {
     pub action: FrameAction,
     /// How many frames are hit; all of them when absent.
     pub frames: Option<u32>,
+    /// Whose frames are hit; anybody's when absent.
+    pub client: Option<ClientId>,
 }
 
 /// The rules of one link.
@@ -75,9 +78,14 @@ impl Rules {
     }
 
     /// The first rule that still hits such a frame, with its number. Counts the frame.
-    pub(super) fn hit(&mut self, api: i16, direction: Direction) -> Option<(u64, FrameAction)> {
+    pub(super) fn hit(
+        &mut self,
+        head: RequestHead,
+        direction: Direction,
+    ) -> Option<(u64, FrameAction)> {
         let found = self.rules.iter_mut().find(|(_, rule, hit)| {
-            rule.api == api
+            rule.api == head.api
+                && rule.client.is_none_or(|client| client == head.client)
                 && rule.direction == direction
                 && rule.frames.is_none_or(|frames| *hit < frames)
         })?;
@@ -91,18 +99,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rule_hits_its_api_and_direction_as_often_as_it_says() {
+    fn a_rule_hits_its_api_direction_and_client_as_often_as_it_says() {
         let mut rules = Rules::default();
+        let of = |api, name: &str| RequestHead {
+            api,
+            version: 0,
+            correlation: 0,
+            client: ClientId::of(name.as_bytes()),
+        };
         let rule = FrameRule {
             api: 0,
             direction: Direction::Down,
             action: FrameAction::Drop,
             frames: Some(2),
+            client: Some(of(0, "own").client),
         };
         let number = rules.add(rule);
-        assert_eq!(rules.hit(1, Direction::Down), None);
-        assert_eq!(rules.hit(0, Direction::Up), None);
-        let hits: Vec<_> = (0..3).map(|_| rules.hit(0, Direction::Down)).collect();
+        assert_eq!(rules.hit(of(1, "own"), Direction::Down), None);
+        assert_eq!(rules.hit(of(0, "own"), Direction::Up), None);
+        assert_eq!(rules.hit(of(0, "other"), Direction::Down), None);
+        let hits: Vec<_> = (0..3).map(|_| rules.hit(of(0, "own"), Direction::Down)).collect();
         assert_eq!(
             hits,
             [Some((number, FrameAction::Drop)), Some((number, FrameAction::Drop)), None]

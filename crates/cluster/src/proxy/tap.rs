@@ -1,5 +1,6 @@
 //! A tap: somebody who reads the requests of a proxy's clients, and decides the fate of each.
 
+use super::frame::ClientId;
 use crate::node::NodeId;
 use async_trait::async_trait;
 use perjury_history::wire::Request;
@@ -31,6 +32,11 @@ pub struct Passage {
 pub trait Tap: std::fmt::Debug + Send + Sync {
     /// Decides about a request to a node. Until then it is held, with all that follows on its connection.
     async fn request(&self, node: NodeId, request: Request) -> Passage;
+
+    /// The same for a tap that tells clients apart.
+    async fn request_of(&self, _client: ClientId, node: NodeId, request: Request) -> Passage {
+        self.request(node, request).await
+    }
 
     /// Tells the first error code in the answer to a request, or 0, before the client can know it. A request that wants no answer is
     /// told of when it is forwarded.

@@ -1,5 +1,6 @@
 //! The tap of a run whose faults fire on requests.
 
+use super::frame::ClientId;
 use super::tap::{Fate, Passage, Tap};
 use crate::node::NodeId;
 use crate::trigger::Trigger;
@@ -40,10 +41,18 @@ struct Tripped {
     hold: Arc<Hold>,
 }
 
+/// Somebody who waits for an event of these clients, or of any.
+#[derive(Debug)]
+struct Armed {
+    trigger: Trigger,
+    client: Option<ClientId>,
+    waiter: oneshot::Sender<Tripped>,
+}
+
 /// Lets faults wait for requests and their answers.
 #[derive(Debug, Default)]
 pub struct Tripwire {
-    armed: Mutex<Vec<(Trigger, oneshot::Sender<Tripped>)>>,
+    armed: Mutex<Vec<Armed>>,
     /// The number of the last request that tripped it, and where its answer goes.
     last: Mutex<(usize, Answer)>,
     gate: Gate,
@@ -51,10 +60,14 @@ pub struct Tripwire {
 
 impl Tripwire {
     /// Waits for the next such event, and returns its node.
-    pub(crate) async fn next(&self, trigger: Trigger) -> (NodeId, Arc<Hold>) {
+    pub(crate) async fn next(
+        &self,
+        trigger: Trigger,
+        client: Option<ClientId>,
+    ) -> (NodeId, Arc<Hold>) {
         loop {
-            let (sender, receiver) = oneshot::channel();
-            self.armed.lock().push((trigger, sender));
+            let (waiter, receiver) = oneshot::channel();
+            self.armed.lock().push(Armed { trigger, client, waiter });
             let Ok(Tripped { node, answer, hold }) = receiver.await else { continue };
             let mut answer = answer.subscribe();
             let answered =
@@ -66,15 +79,17 @@ impl Tripwire {
     }
 
     /// Tells all who wait for this request. Returns how it passes, unless it has to wait.
-    fn trip(&self, node: NodeId, request: &Request) -> Option<Passage> {
+    fn trip(&self, client: ClientId, node: NodeId, request: &Request) -> Option<Passage> {
         let mut armed = self.armed.lock();
         if self.gate.borrow().is_some_and(|until| Instant::now() < until) {
             return None;
         }
-        armed.retain(|(_, waiter)| !waiter.is_closed());
-        let waiting: Vec<_> =
-            armed.extract_if(.., |(trigger, _)| is_due(*trigger, request)).collect();
-        let has = |any: &[Trigger]| waiting.iter().any(|(trigger, _)| any.contains(trigger));
+        armed.retain(|one| !one.waiter.is_closed());
+        let is_awaited = |one: &mut Armed| {
+            is_due(one.trigger, request) && one.client.is_none_or(|own| own == client)
+        };
+        let waiting: Vec<_> = armed.extract_if(.., is_awaited).collect();
+        let has = |any: &[Trigger]| waiting.iter().any(|one| any.contains(&one.trigger));
         if waiting.is_empty() {
             return Some(Passage { fate: Fate::Forward, number: None });
         }
@@ -88,7 +103,7 @@ impl Tripwire {
             (!has(&[Trigger::Rebalance])).then_some(Passage { fate, number: Some(last.0) });
         let tripped =
             Tripped { node, answer, hold: Arc::new(Hold { gate: self.gate.clone(), until }) };
-        for (_, waiter) in waiting {
+        for Armed { waiter, .. } in waiting {
             // One who has given up meanwhile holds nothing.
             let _ = waiter.send(tripped.clone());
         }
@@ -109,12 +124,16 @@ fn is_due(trigger: Trigger, request: &Request) -> bool {
 #[async_trait]
 impl Tap for Tripwire {
     async fn request(&self, node: NodeId, request: Request) -> Passage {
+        self.request_of(ClientId::of(b""), node, request).await
+    }
+
+    async fn request_of(&self, client: ClientId, node: NodeId, request: Request) -> Passage {
         // Witnesses greet a node to see whether it answers.
         if matches!(request, Request::ApiVersions { .. }) {
             return Passage { fate: Fate::Forward, number: None };
         }
         loop {
-            if let Some(passage) = self.trip(node, &request) {
+            if let Some(passage) = self.trip(client, node, &request) {
                 return passage;
             }
             let mut gate = self.gate.subscribe();
@@ -145,7 +164,7 @@ mod tests {
     #[tokio::test]
     async fn an_acknowledged_request_fires_and_others_wait_for_the_fault() {
         let wire = Tripwire::default();
-        let mut next = pin!(wire.next(Trigger::LostEndTxn));
+        let mut next = pin!(wire.next(Trigger::LostEndTxn, None));
         assert!(poll!(&mut next).is_pending());
         assert_eq!(wire.request(NodeId(1), ABORT).await.number, None);
 
@@ -168,7 +187,7 @@ mod tests {
     #[tokio::test]
     async fn a_fault_that_gave_up_trips_nothing() {
         let wire = Tripwire::default();
-        assert!(poll!(pin!(wire.next(Trigger::LostEndTxn))).is_pending());
+        assert!(poll!(pin!(wire.next(Trigger::LostEndTxn, None))).is_pending());
         assert_eq!(
             wire.request(NodeId(1), COMMIT).await,
             Passage { fate: Fate::Forward, number: None }

@@ -133,7 +133,7 @@ async fn held_frames_go_on_when_their_rule_goes() {
     let link = rig.driver.local().proxy().unwrap().of_clients(NodeId(1)).unwrap();
     let metadata = perjury_cluster::proxy::api_number("Metadata").unwrap();
     let (direction, action) = (Direction::Down, FrameAction::Hold);
-    let rule = FrameRule { api: metadata, direction, action, frames: None };
+    let rule = FrameRule { api: metadata, direction, action, frames: None, client: None };
     link.add_rule(rule);
     let probe = KafkaProbe::new(LONG);
     let address = link.address().to_string();
@@ -152,8 +152,13 @@ async fn a_late_request_loses_its_client_at_once_and_reaches_the_node_when_its_r
     let proxy = perjury_cluster::proxy::Proxy::new();
     let address = proxy.client_link(NodeId(1), node.local_addr().unwrap()).unwrap();
     let link = proxy.of_clients(NodeId(1)).unwrap();
-    let rule =
-        FrameRule { api: 26, direction: Direction::Up, action: FrameAction::Late, frames: None };
+    let rule = FrameRule {
+        api: 26,
+        direction: Direction::Up,
+        action: FrameAction::Late,
+        frames: None,
+        client: None,
+    };
     link.add_rule(rule);
 
     let request = [0, 0, 0, 10, 0, 26, 0, 1, 0, 0, 0, 7, 0, 0];

@@ -1,21 +1,12 @@
 //! The streams of operations of the transactional workloads: what a thread does and when, determined only by the seed.
 
 use crate::generator::OpStream;
-use crate::plan::WorkerPlan;
+use crate::plan::{TransactionMix, WorkerPlan};
 use crate::transaction_ops::{Consumed, End, Request, Step};
 use rand::Rng;
 
 /// One operation in this many tears the client down and starts it again.
 const CRASH_ONE_IN: u32 = 150;
-
-/// One transaction in this many is aborted on purpose, as in Jepsen's clients.
-const ABORT_ONE_IN: u32 = 10;
-
-/// One transaction in this many loses its client before its commit.
-const TORN_DOWN_ONE_IN: u32 = 60;
-
-/// The most steps of a transaction, as in Jepsen's kafka workload.
-const STEPS_MAX: usize = 4;
 
 /// What a thread does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,12 +23,13 @@ pub(super) enum Planned {
 #[derive(Debug)]
 pub(super) struct Stream {
     pub(super) ops: OpStream,
+    mix: TransactionMix,
 }
 
 impl Stream {
     /// The stream of thread `thread`; the thread numbered `concurrency` writes and reads at the end.
     pub(super) fn new(plan: &WorkerPlan, thread: u32) -> Self {
-        Stream { ops: OpStream::new(plan, thread) }
+        Stream { ops: OpStream::new(plan, thread), mix: plan.transaction_mix }
     }
 
     /// The next operation of a thread that sends and polls within transactions. The first one is an assignment.
@@ -49,7 +41,7 @@ impl Stream {
             return Planned::Crash;
         }
         let mut steps = Vec::new();
-        for _ in 0..self.ops.rng.random_range(1..=STEPS_MAX) {
+        for _ in 0..self.ops.rng.random_range(1..=usize::from(self.mix.steps_max)) {
             if self.ops.polls() {
                 steps.push(Step::Poll);
             } else {
@@ -71,9 +63,9 @@ impl Stream {
 
     /// How the next transaction is meant to end.
     pub(super) fn end(&mut self) -> End {
-        if self.ops.once_in(ABORT_ONE_IN) {
+        if self.ops.once_in(self.mix.abort_one_in.into()) {
             End::Abort
-        } else if self.ops.once_in(TORN_DOWN_ONE_IN) {
+        } else if self.ops.once_in(self.mix.crash_one_in.into()) {
             End::Crash
         } else {
             End::Commit

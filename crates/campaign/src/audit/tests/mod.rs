@@ -4,15 +4,15 @@ use perjury_history::{FaultType, Maintenance};
 use perjury_run::{Author, Clusters, Promise};
 use std::collections::BTreeSet;
 
-fn begun(settings: &str, seed: u64) -> Result<(Audit, RunPlan), String> {
+fn begun_as(plan: &AuditPlan, settings: &str, seed: u64) -> Result<(Audit, Vec<RunPlan>), String> {
     let settings: Settings = toml::from_str(settings).unwrap();
-    let first = AuditPlan::default().begin(
-        "a",
-        &settings,
-        seed,
-        Clusters::default().for_author(Author::User),
-    )?;
-    Ok((*first.audit.unwrap(), first.plan))
+    let mut round =
+        plan.begin("a", &settings, seed, Clusters::default().for_author(Author::User))?;
+    Ok((*round[0].audit.take().unwrap(), round.into_iter().map(|run| run.plan).collect()))
+}
+
+fn begun(settings: &str, seed: u64) -> Result<(Audit, Vec<RunPlan>), String> {
+    begun_as(&AuditPlan::default(), settings, seed)
 }
 
 /// A cluster on which nothing needs root.
@@ -31,38 +31,56 @@ fn survey() -> Survey {
         nodes: 3,
         unsupported: BTreeMap::new(),
         possible: kinds.map(Action::from).into(),
+        has_consumer_protocol: true,
     }
 }
 
-/// Plays an audit to its end. Each run takes three seconds longer than planned, and shows what `show` makes of a clean outcome.
+/// Plays an audit to its end. Each round takes three seconds longer than planned, and each run shows what `show` makes of a clean outcome.
+fn play(
+    (mut audit, mut plans): (Audit, Vec<RunPlan>),
+    survey: &Survey,
+    show: impl Fn(Workload, &mut Outcome),
+) -> (Audit, Vec<RunPlan>) {
+    while !audit.open_runs().is_empty() {
+        audit.survey = Some(survey.clone());
+        let open = audit.open_runs();
+        for at in open.clone() {
+            let (turn, schedule) = (&mut audit.turns[at], &plans[at].worker.schedule);
+            let mut outcome = Outcome {
+                took_ms: if at == open.start { turn.planned_ms + 3_000 } else { 0 },
+                operations: 1,
+                removed: 1,
+                faults: schedule.iter().map(|fault| fault.f.to_string()).collect(),
+                fault_ids: schedule
+                    .iter()
+                    .map(|fault| (turn.round.unwrap(), fault.fault.into()))
+                    .collect(),
+                struck: turn.strikes.iter().map(|(_, strike)| *strike).collect(),
+                ..Outcome::default()
+            };
+            show(turn.workload, &mut outcome);
+            turn.outcome = Some(outcome);
+        }
+        let round = audit.next(&plans);
+        plans.extend(round.into_iter().map(|run| run.plan));
+    }
+    (audit, plans)
+}
+
 fn played(
     settings: &str,
     seed: u64,
     survey: &Survey,
     show: impl Fn(Workload, &mut Outcome),
 ) -> (Audit, Vec<RunPlan>) {
-    let (mut audit, first) = begun(settings, seed).unwrap();
-    let mut plans = vec![first];
-    loop {
-        audit.survey = Some(survey.clone());
-        let round = audit.rounds.last_mut().unwrap();
-        let faults = round.strikes.iter().map(|(_, strike)| strike.action.to_string()).collect();
-        let mut outcome = Outcome {
-            took_ms: round.planned_ms + 3_000,
-            operations: 1,
-            removed: 1,
-            faults,
-            struck: round.strikes.iter().map(|(_, strike)| *strike).collect(),
-            ..Outcome::default()
-        };
-        show(round.workload, &mut outcome);
-        round.outcome = Some(outcome);
-        match audit.next() {
-            Some(run) => plans.push(run.plan),
-            None => return (audit, plans),
-        }
-    }
+    play(begun(settings, seed).unwrap(), survey, show)
 }
+
+fn lasting(minutes: u64) -> AuditPlan {
+    AuditPlan { time_limit: Some(Span::of_millis(minutes * 60_000)), ..AuditPlan::default() }
+}
+
+mod exploration;
 
 fn scorecard(audit: Audit) -> Scorecard {
     let campaign = Campaign {
@@ -82,53 +100,6 @@ fn standing(card: &Scorecard, promise: Promise) -> Standing {
 }
 
 #[test]
-fn an_audit_spends_its_time_on_all_workloads_and_on_strikes_that_differ() {
-    for seed in 0..20 {
-        let (audit, plans) = played("", seed, &survey(), |_, _| ());
-        assert!(
-            (280_000..=300_000).contains(&audit.spent_ms()),
-            "seed {seed}: {}",
-            audit.spent_ms()
-        );
-        assert_eq!(
-            Vec::from_iter(plans[..8].iter().map(|plan| plan.worker.workload)),
-            Vec::from_iter(
-                search::ORDER.into_iter().filter(|workload| *workload != Workload::Share)
-            ),
-            "librdkafka has no share consumer"
-        );
-        for plan in &plans {
-            assert_eq!(plan.validate(), Ok(()), "seed {seed}");
-            assert!(plan.worker.nemesis.iter().all(|f| *f != FaultType::ForgeResponse
-                && *f != FaultType::BitFlip
-                && *f != FaultType::LoseTail));
-        }
-        let later: Vec<Strike> = audit.rounds[8..]
-            .iter()
-            .flat_map(|round| &round.strikes)
-            .map(|(_, strike)| *strike)
-            .collect();
-        let moments: BTreeSet<String> =
-            later.iter().map(|strike| format!("{:?} {:?}", strike.state, strike.event)).collect();
-        assert!(
-            moments.len() >= 13,
-            "seed {seed}: {} moments in {} strikes",
-            moments.len(),
-            later.len()
-        );
-    }
-}
-
-#[test]
-fn slow_runs_leave_time_for_the_last_workload() {
-    let (_, plans) = played("cluster = 'kafka'", 1, &survey(), |workload, outcome| {
-        let is_slow = matches!(workload, Workload::Txn | Workload::ExactlyOnce);
-        outcome.took_ms += if is_slow { 24_000 } else { 11_000 };
-    });
-    assert!(plans.iter().any(|plan| plan.worker.workload == Workload::Admin));
-}
-
-#[test]
 fn the_runs_follow_from_the_seed_and_not_from_the_bug() {
     let schedules = |settings, seed| {
         Vec::from_iter(
@@ -144,12 +115,9 @@ fn a_cluster_of_somebody_else_gets_only_what_its_survey_allows() {
     let only_proxy = Survey { possible: vec![FaultType::DropResponse.into()], ..survey() };
     let (_, plans) = played("bootstrap_server = 'localhost:1'", 1, &only_proxy, |_, _| ());
     assert!(plans[0].survey && plans[0].worker.schedule.is_empty());
-    assert!(
-        plans[1..]
-            .iter()
-            .all(|plan| plan.worker.nemesis == [FaultType::DropResponse]
-                && plan.worker.rate <= 800.0)
-    );
+    assert_eq!(plans[1].worker.workload, Workload::Queue, "the survey is not its turn");
+    assert!(plans[1..].iter().all(|plan| plan.worker.fault_kinds() == [FaultType::DropResponse]
+        && plan.worker.rate <= 800.0 / 3.0));
 }
 
 #[test]
@@ -277,7 +245,9 @@ fn timers_are_shortened_unless_the_user_sets_one() {
     let settings = |set| {
         begun(&format!("cluster = 'kafka'\ncluster_set = {{ {set} }}"), 1)
             .unwrap()
-            .1
+            .0
+            .bases
+            .remove(0)
             .cluster
             .settings
     };
@@ -357,10 +327,11 @@ fn only_a_cluster_that_promises_to_survive_it_loses_data_and_then_durability_nee
         possible: [survey().possible, vec![FaultType::Partition.into()]].concat(),
         ..survey()
     };
-    let loses = |plan: &RunPlan| plan.worker.nemesis.contains(&FaultType::LoseTail.into());
+    let loses = |plan: &RunPlan| plan.worker.fault_kinds().contains(&FaultType::LoseTail);
     let (audit, plans) = played("cluster = 'kafka'", 1, &with_network, |_, _| ());
     assert!(loses(&plans[0]) && plans[0].cluster.separate_controller);
     assert!(plans.iter().all(|plan| plan.validate().is_ok()));
+    assert!(!plans.iter().any(|plan| loses(plan) && plan.worker.has_transactions()));
     assert_eq!(standing(&scorecard(audit), Promise::Durability), Standing::Kept);
     let (audit, _) = played("cluster = 'kafka'\nnemesis = ['kill']", 1, &survey(), |_, _| ());
     assert_eq!(standing(&scorecard(audit), Promise::Durability), Standing::NotTested);
@@ -377,71 +348,15 @@ fn compaction_is_not_kept_by_a_log_that_was_never_cleaned() {
 }
 
 #[test]
-fn an_inconclusive_first_run_is_repeated_first_and_once() {
-    let (_, plans) = played("", 1, &survey(), |workload, outcome| {
-        outcome.inconclusive = (workload == Workload::Admin).then(|| "too few deletions".into());
-    });
-    assert_eq!([8, 9].map(|at| plans[at].worker.workload), [Workload::Admin, Workload::Queue]);
-}
-
-#[test]
-fn settings_vary_by_the_seed_unless_the_user_gives_some() {
-    let codecs = |settings| {
-        let plans = (0..10).flat_map(|seed| played(settings, seed * 100, &survey(), |_, _| ()).1);
-        let admitted = plans.inspect(|plan| assert!(plan.accesses().is_empty()));
-        BTreeSet::from_iter(
-            admitted.map(|plan| {
-                plan.worker.client.properties.expose().get("compression.codec").cloned()
-            }),
-        )
-    };
-    assert_eq!(codecs("").len(), 5);
-    assert_eq!(codecs("properties = { 'compression.type' = 'lz4' }").len(), 1);
-}
-
-#[test]
-fn every_second_run_of_transactions_holds_its_last_writes_until_they_time_out() {
-    let endings = |settings| {
-        let plans = played(settings, 1, &survey(), |_, _| ()).1;
-        [0, 1, 2].map(|at| {
-            let worker = &plans[at].worker;
-            let holds_all = worker.schedule.last().unwrap().with["frames"] == 0;
-            holds_all.then_some(worker.client.send_timeout_ms)
-        })
-    };
-    assert_eq!(endings("workload = 'txn'"), [None, Some(2_500), None]);
-    assert_eq!(endings("workload = 'txn'\nsend_timeout = '7s'"), [None; 3]);
-}
-
-#[test]
-fn answers_are_lost_even_if_every_run_ends_after_its_first_kill() {
-    let (audit, _) = played("workload = 'group'", 1, &survey(), |_, outcome| {
-        let kill = outcome.struck.iter().position(|one| one.kills());
-        outcome.struck.truncate(kill.map_or(0, |at| at + 1));
-    });
-    let mut struck = audit.outcomes().flat_map(|(_, outcome)| &outcome.struck);
-    assert!(struck.any(|one| {
-        one.action == FaultType::DropResponse && one.api == Some(requests::Api::OffsetCommit)
-    }));
-}
-
-#[test]
-fn requests_are_hit_while_a_broker_restarts_slowly() {
-    let after_the_kill = |cluster: &str| {
-        let (audit, _) = begun(&format!("cluster = '{cluster}'\nworkload = 'txn'"), 1).unwrap();
-        let later = audit.rounds[0].strikes.iter().skip_while(|(_, one)| !one.kills()).skip(1);
-        later.take_while(|(_, one)| one.api.is_some()).count()
-    };
-    assert_eq!(["kafka", "testbed"].map(after_the_kill), [12, 0]);
-}
-
-#[test]
 fn each_cause_is_listed_once_and_counted_for_its_release() {
     let causes = ["late-offset-commit", "replica-missed-marker"];
     let card = scorecard(
         played("", 1, &survey(), |_, outcome| outcome.findings = causes.map(finding).into()).0,
     );
-    assert_eq!(card.findings, causes.map(finding));
+    assert_eq!(
+        Vec::from_iter(card.findings.iter().map(|one| one.signature.as_deref().unwrap())),
+        causes
+    );
     let mut real =
         real::Real::of(&[causes[0].into(), "largest-timestamp-misplaced".into()]).unwrap();
     assert_eq!(
@@ -455,37 +370,4 @@ fn each_cause_is_listed_once_and_counted_for_its_release() {
     assert!(!real.accuses_a_fix() && real.to_string().contains("0 of 1 on 3.6.0"), "{real}");
     real.count(on("4.4.0", None), &card);
     assert!(real.accuses_a_fix());
-}
-
-#[test]
-fn the_manual_says_what_each_workload_exercises() {
-    const HEAD: &str = "| workload | requests that are hit | settings that vary | promises that only some workloads check |\n|---|---|---|---|\n";
-    let rows = search::ORDER.map(|workload| {
-        let api = |api: &requests::Api| {
-            format!("{api:?}{}", if api.takes(FaultType::LateRequest) { "" } else { "¹" })
-        };
-        let choice = |one: &variety::Choice| {
-            format!("`{}`{}", one.name, if one.is_of_topic { "²" } else { "" })
-        };
-        let own = Promise::ALL.into_iter().filter(|one| {
-            perjury_run::promises::tries(workload, *one)
-                && !perjury_run::promises::tries(Workload::Queue, *one)
-        });
-        format!(
-            "| `{}` | {} | {} | {} |\n",
-            workload.as_str(),
-            Vec::from_iter(requests::Api::of(workload).iter().map(api)).join(", "),
-            Vec::from_iter(variety::choices(workload).iter().map(choice)).join(", "),
-            Vec::from_iter(own.map(Promise::name)).join(", ")
-        )
-    });
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/manual/audit.md");
-    let page = std::fs::read_to_string(path).unwrap();
-    let (before, rest) = page.split_once(HEAD).unwrap();
-    let renewed =
-        format!("{before}{HEAD}{}\n{}", rows.concat(), rest.split_once("\n\n").unwrap().1);
-    if renewed != page {
-        std::fs::write(path, renewed).unwrap();
-        panic!("the table in audit.md was stale, and is renewed");
-    }
 }

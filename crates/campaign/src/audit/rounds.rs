@@ -1,0 +1,357 @@
+//! Chooses the next round of an audit: its workloads, its cluster and its length. Nothing here looks at a cluster's version.
+
+use super::schedule::{Strikes, warm_up_and_least_ms};
+use super::settings::{self, Values};
+use super::strike::Pace;
+use super::swarm::{Swarm, switch_on};
+use super::table::{WORKLOADS, odds};
+use super::threats::{Threat, tolerates_power_loss};
+use super::{Audit, Turn};
+use perjury_history::FaultDomain;
+use perjury_run::{ClusterPlan, InRound, Placement, Promise, RunPlan};
+use perjury_worker::plan::{Action, FaultKind, Workload};
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+/// How many workloads run side by side. On two cores more would slow every restart.
+const WIDTH: usize = 3;
+/// After so many rounds a cluster gives way to one with other settings.
+const ROUNDS_A_CLUSTER: u32 = 4;
+/// How many faults with their recovery a round has time for: enough to be worth its final reads, and few enough to read its report.
+const FAULTS_A_ROUND: u64 = 9;
+/// How many times the duration of a fault a rolling upgrade needs for each node.
+const UPGRADE_FAULTS_A_NODE: u64 = 2;
+/// One new cluster in this many gets only workloads that can meet a power loss.
+const POWER_LOSS_ONE_IN: u32 = 4;
+/// The client properties that name something which two workloads cannot share.
+const NAMES: [&str; 4] = ["client.id", "group.id", "group.instance.id", "transactional.id"];
+
+/// The runs of a round.
+pub(super) type Round = Vec<(Turn, RunPlan)>;
+
+/// The next round, unless no time or no workload is left. There is always a first one. `earlier` has the plans of all runs so far.
+pub(super) fn next(audit: &Audit, earlier: &[RunPlan]) -> Option<Round> {
+    let first = audit.bases.first()?;
+    let number = audit.turns.last().map_or(0, |last| last.round.map_or(0, |number| number + 1));
+    let mut rng = ChaCha8Rng::seed_from_u64(audit.seed);
+    rng.set_stream(number.into());
+    let is_foreign = first.cluster.outlives_runs() || first.cluster.is_found();
+    let mut round = if audit.turns.is_empty() && is_foreign {
+        survey(first)
+    } else {
+        repetition(audit, earlier).or_else(|| exploration(audit, earlier.last(), &mut rng))?
+    };
+    for (at, (turn, plan)) in round.iter_mut().enumerate() {
+        (turn.round, plan.survey) = (Some(number), at == 0 && audit.survey.is_none());
+        if turn.repeats.is_none() {
+            plan.worker.seed = audit.seed.wrapping_add((audit.turns.len() + at) as u64);
+        }
+    }
+    Some(round)
+}
+
+/// A short run without faults, which finds out what somebody else's cluster serves and which faults it allows.
+fn survey(base: &RunPlan) -> Round {
+    let mut plan = RunPlan { round: Some(InRound::default()), ..base.clone() };
+    plan.worker.time_limit_ms = warm_up_and_least_ms(&[plan.worker.workload]).1;
+    vec![(Turn { is_survey: true, ends_cluster: true, ..Turn::of(&plan) }, plan)]
+}
+
+/// The run of a finding once more, alone on a new cluster. That waits until every workload has had its turn, and gets at most half of
+/// the time that is left, or a tenth for a published bug.
+fn repetition(audit: &Audit, earlier: &[RunPlan]) -> Option<Round> {
+    if usable(audit).any(|base| is_owed(audit, base.worker.workload)) {
+        return None;
+    }
+    let mut found = audit.turns.iter().zip(earlier).flat_map(|(turn, plan)| {
+        turn.outcome.iter().flat_map(|outcome| &outcome.findings).map(move |one| (turn, plan, one))
+    });
+    let (turn, plan, finding) = found.find(|(turn, plan, one)| {
+        let cost = turn.planned_ms + overhead_ms(audit, plan);
+        plan.round.is_some()
+            && !audit
+                .turns
+                .iter()
+                .any(|other| other.repeats.is_some() && other.repeats == one.signature)
+            && cost <= audit.left_ms() / if one.published.is_some() { 10 } else { 2 }
+    })?;
+    let mut plan = plan.clone();
+    plan.round.get_or_insert_default().after = 0;
+    let repeats = Some(finding.signature.clone()?);
+    Some(vec![(
+        Turn { repeats, after: 0, ends_cluster: true, outcome: None, ..turn.clone() },
+        plan,
+    )])
+}
+
+fn exploration(audit: &Audit, last: Option<&RunPlan>, rng: &mut impl Rng) -> Option<Round> {
+    let mut kept = last.filter(|_| !is_spent(audit)).map(|plan| &plan.cluster);
+    let wants_power_loss = kept.is_none() && rng.random_ratio(1, POWER_LOSS_ONE_IN);
+    let bases = workloads(audit, wants_power_loss, rng);
+    let (first, names) =
+        (*bases.first()?, Vec::from_iter(bases.iter().map(|base| base.worker.workload)));
+    let has_settings = |cluster: &&ClusterPlan| {
+        let mut needed = bases.iter().flat_map(|base| base.cluster.settings.expose());
+        needed.all(|(name, value)| cluster.settings.expose().get(name) == Some(value))
+    };
+    kept = kept.filter(has_settings);
+    let loses_power = kept.is_none()
+        && may_lose_power(audit, first)
+        && names.iter().all(|one| !has_coordinator(*one));
+    let (cluster, of_brokers) = match kept {
+        Some(cluster) => (cluster.clone(), Values::new()),
+        None => new_cluster(audit, &bases, loses_power, rng),
+    };
+    let swarm = swarm(
+        audit,
+        &RunPlan { cluster: cluster.clone(), ..first.clone() },
+        kept.is_some(),
+        loses_power,
+        rng,
+    );
+    let pace =
+        Pace { fault: first.worker.fault_duration_ms, rest: first.worker.nemesis_interval_ms / 2 };
+    let length_ms = length_ms(audit, first, pace);
+    let strikes = Strikes::choose(&swarm, &names, pace, length_ms, rng);
+    let (warm_up_ms, least_ms) = warm_up_and_least_ms(&names);
+    let upgrade_ms = cluster
+        .upgrade_to
+        .as_ref()
+        .map_or(0, |_| UPGRADE_FAULTS_A_NODE * pace.fault * u64::from(cluster.nodes));
+    let length_ms = length_ms.max(least_ms).max(upgrade_ms).max(warm_up_ms + strikes.least_ms());
+    if length_ms + overhead_ms(audit, first) > audit.left_ms()
+        && audit.turns.iter().any(|turn| !turn.is_survey)
+    {
+        return None;
+    }
+    let after = kept.and(audit.turns.last()).map_or(0, |last| last.after + 1);
+    let (mut plans, mut drawn) = (Vec::new(), Vec::<Values>::new());
+    for (base, part) in bases.iter().zip(&strikes.parts) {
+        let mut plan = RunPlan {
+            cluster: cluster.clone(),
+            round: Some(InRound { after, ..InRound::default() }),
+            ..(*base).clone()
+        };
+        plan.worker.time_limit_ms = length_ms;
+        if after > 0 {
+            plan.worker.topic.topic += &format!("-round{}", after + 1);
+        }
+        settings::adapt(audit, &mut plan, u32::try_from(bases.len()).unwrap_or(1));
+        let mut wanted = part.wanted.clone();
+        // A second JVM of clients would take the processors that a broker needs to restart.
+        if names.contains(&Workload::Share)
+            || drawn.iter().any(|other| other.contains_key("client"))
+        {
+            wanted.insert("client".into(), settings::DEFAULT.into());
+        }
+        drawn.push(settings::draw(audit, &mut plan, false, &wanted, rng));
+        plans.push(plan);
+    }
+    let aimed = strikes.lay_out(&swarm, &mut plans, rng);
+    let placement = place(&mut plans, kept);
+    let ends_cluster = loses_power || upgrade_ms > 0 || placement.disk_mib.is_some();
+    let runs = plans.into_iter().zip(strikes.parts).zip(aimed.into_iter().zip(drawn));
+    Some(Vec::from_iter(runs.map(|((plan, part), (strikes, mut drawn))| {
+        drawn.extend(of_brokers.clone());
+        (
+            Turn { strikes, drawn, written: part.written, after, ends_cluster, ..Turn::of(&plan) },
+            plan,
+        )
+    })))
+}
+
+/// Gives all plans the placement that any of them needs. That of a cluster which is `kept` stays.
+fn place(plans: &mut [RunPlan], kept: Option<&ClusterPlan>) -> Placement {
+    let join = |one: Placement, other: Placement| Placement {
+        namespaces: one.namespaces || other.namespaces,
+        proxy: one.proxy || other.proxy,
+        disk_mib: one.disk_mib.or(other.disk_mib),
+        clock: one.clock || other.clock,
+    };
+    let needed = plans.iter().map(|plan| plan.cluster.placement).fold(Placement::default(), join);
+    let placement = kept.map_or(needed, |cluster| cluster.placement);
+    plans.iter_mut().for_each(|plan| plan.cluster.placement = placement);
+    placement
+}
+
+/// Whether the cluster of the last round cannot take another, or has had enough.
+fn is_spent(audit: &Audit) -> bool {
+    let Some(last) = audit.turns.last().filter(|last| last.round.is_some()) else { return true };
+    let mut outcomes = audit.outcomes().filter(|(turn, _)| turn.round == last.round);
+    let is_damaged = outcomes.any(|(_, one)| {
+        one.operations == 0
+            || [Promise::Recovery, Promise::StableBrokers]
+                .iter()
+                .any(|promise| one.broken.contains_key(promise))
+    });
+    let is_foreign = audit.bases.iter().any(|base| base.cluster.outlives_runs());
+    last.ends_cluster || is_damaged || is_foreign || last.after + 1 >= ROUNDS_A_CLUSTER
+}
+
+/// The bases of the workloads that can run: the cluster serves them, and they have not failed to start.
+fn usable(audit: &Audit) -> impl Iterator<Item = &RunPlan> {
+    audit.bases.iter().filter(|base| {
+        let workload = base.worker.workload;
+        let is_served = audit
+            .survey
+            .as_ref()
+            .is_none_or(|survey| !survey.unsupported.contains_key(workload.as_str()));
+        let own = Vec::from_iter(audit.outcomes().filter(|(turn, _)| turn.workload == workload));
+        // A value that was drawn for it may have been the reason, once.
+        let is_excused = own.len() == 1 && own.iter().all(|(turn, _)| !turn.drawn.is_empty());
+        is_served
+            && (own.is_empty()
+                || is_excused
+                || own.iter().any(|(_, outcome)| outcome.operations > 0))
+    })
+}
+
+fn turns(audit: &Audit, workload: Workload) -> impl Iterator<Item = &Turn> {
+    audit.turns.iter().filter(move |turn| turn.workload == workload && !turn.is_survey)
+}
+
+/// Whether a workload has had no turn, or only one that left a promise untested.
+fn is_owed(audit: &Audit, workload: Workload) -> bool {
+    match Vec::from_iter(turns(audit, workload))[..] {
+        [] => true,
+        [only] => only.outcome.as_ref().is_some_and(|one| {
+            (one.inconclusive.is_some() && one.broken.is_empty())
+                || !Threat::missing(audit, workload).is_empty()
+        }),
+        _ => false,
+    }
+}
+
+fn width(audit: &Audit) -> usize {
+    let has_names = |base: &RunPlan| {
+        NAMES.iter().any(|name| base.worker.client.properties.expose().contains_key(*name))
+    };
+    if audit.bases.iter().any(has_names) { 1 } else { WIDTH }
+}
+
+/// A power loss may cut the logs of coordinators, and one bug would then look like many.
+fn has_coordinator(workload: Workload) -> bool {
+    !matches!(workload, Workload::Queue | Workload::ListOffsets | Workload::Admin)
+}
+
+fn may_lose_power(audit: &Audit, plan: &RunPlan) -> bool {
+    tolerates_power_loss(plan)
+        && audit.faults.as_ref().is_none_or(|only| only.contains(&FaultKind::LoseTail.into()))
+}
+
+/// The workloads of the next round: those that are owed a turn, then those that are furthest behind their share.
+fn workloads<'a>(audit: &'a Audit, wants_power_loss: bool, rng: &mut impl Rng) -> Vec<&'a RunPlan> {
+    let mut all = Vec::from_iter(usable(audit));
+    let is_plain =
+        |base: &&RunPlan| !has_coordinator(base.worker.workload) && may_lose_power(audit, base);
+    if wants_power_loss
+        && all.iter().any(is_plain)
+        && !all.iter().any(|base| is_owed(audit, base.worker.workload))
+    {
+        all.retain(is_plain);
+    }
+    all.sort_by_cached_key(|base| {
+        let (workload, had) =
+            (base.worker.workload, turns(audit, base.worker.workload).count() as u64);
+        let at = WORKLOADS.iter().position(|(one, _)| *one == workload).unwrap_or(0);
+        (
+            had > 0,
+            !is_owed(audit, workload),
+            had * 60 / WORKLOADS[at].1,
+            if had == 0 { at } else { rng.random_range(0..1_000) },
+        )
+    });
+    all.truncate(width(audit));
+    all
+}
+
+/// A cluster with drawn settings, on which every workload can run that is known to be served.
+fn new_cluster(
+    audit: &Audit,
+    bases: &[&RunPlan],
+    loses_power: bool,
+    rng: &mut impl Rng,
+) -> (ClusterPlan, Values) {
+    let mut plan = bases[0].clone();
+    for other in usable(audit).filter(|_| audit.survey.is_some()).chain(bases.iter().copied()) {
+        plan.cluster.settings.expose_mut().extend(other.cluster.settings.expose().clone());
+    }
+    plan.cluster.separate_controller |= loses_power && !audit.is_given("separate_controller");
+    let drawn = settings::draw(audit, &mut plan, true, &Values::new(), rng);
+    (plan.cluster, drawn)
+}
+
+/// The faults that the cluster of this plan can take, and a subset of them. One that `is_formed` has the placement that it has.
+fn swarm<'a>(
+    audit: &'a Audit,
+    plan: &RunPlan,
+    is_formed: bool,
+    loses_power: bool,
+    rng: &mut impl Rng,
+) -> Swarm<'a> {
+    use FaultKind::{
+        DropRequest, DropResponse, DuplicateRequest, Halves, HoldRequest, HoldResponse, Kill,
+        LateRequest, LoseTail, OneWayIn, OneWayOut, Partition, Pause, Ring,
+    };
+    let before_survey = [
+        Kill,
+        Pause,
+        LoseTail,
+        DropRequest,
+        DropResponse,
+        DuplicateRequest,
+        LateRequest,
+        HoldRequest,
+        HoldResponse,
+    ];
+    let mut possible = audit
+        .survey
+        .as_ref()
+        .map_or_else(|| before_survey.map(Action::from).into(), |survey| survey.possible.clone());
+    let nodes = audit.survey.as_ref().map_or(plan.cluster.nodes as usize, |survey| survey.nodes);
+    let has_followers = nodes > 1 && plan.worker.topic.replication_factor > 1;
+    possible.retain(|action| {
+        let needs_peers = matches!(
+            action,
+            Action::Maintenance(_)
+                | Action::Fault(Partition | OneWayIn | OneWayOut | Halves | Ring)
+        );
+        let is_placed = action.injection().is_none_or(|kind| {
+            !(plan.cluster.separate_controller && kind.domain() == FaultDomain::Network)
+                && (!is_formed
+                    || plan
+                        .cluster
+                        .placement
+                        .supports(kind, plan.cluster.driver == "testbed")
+                        .is_ok())
+        });
+        odds(*action).is_some()
+            && is_placed
+            && (loses_power || *action != LoseTail)
+            && (has_followers || !needs_peers)
+            && audit.faults.as_ref().is_none_or(|only| only.contains(action))
+    });
+    let on = switch_on(&possible, rng);
+    Swarm { audit, possible, on, has_followers, has_controllers: !plan.cluster.separate_controller }
+}
+
+/// What a round usually takes besides the work of its clients: forming, reading back and checking. Before the first, it is an estimate.
+fn overhead_ms(audit: &Audit, base: &RunPlan) -> u64 {
+    let timed = audit.outcomes().filter(|(_, outcome)| outcome.took_ms > 0);
+    let mut all = Vec::from_iter(
+        timed.map(|(turn, outcome)| outcome.took_ms.saturating_sub(turn.planned_ms)),
+    );
+    all.sort_unstable();
+    all.get(all.len() / 2).copied().unwrap_or((base.expected_ms() - base.worker.time_limit_ms) / 4)
+}
+
+/// Divides the time that is left into rounds of about the usual length, and into enough for the workloads that have had no turn.
+fn length_ms(audit: &Audit, base: &RunPlan, pace: Pace) -> u64 {
+    let (left, overhead) = (audit.left_ms(), overhead_ms(audit, base));
+    let usual = FAULTS_A_ROUND * (pace.fault + pace.rest) + overhead;
+    let waiting =
+        usable(audit).filter(|base| turns(audit, base.worker.workload).next().is_none()).count();
+    let rounds =
+        ((left + usual / 2) / usual.max(1)).max(waiting.div_ceil(width(audit)) as u64).max(1);
+    (left / rounds).saturating_sub(overhead)
+}

@@ -1,0 +1,121 @@
+//! Draws settings from the table, and leaves alone what the user has set.
+
+use super::Audit;
+use super::table::{On, Place, VARIABLES, Variable};
+use perjury_history::IsolationLevel;
+use perjury_run::RunPlan;
+use perjury_worker::plan::Workload;
+use rand::Rng;
+use rand::seq::IndexedRandom;
+use std::collections::BTreeMap;
+
+/// Values by the names of their variables.
+pub(super) type Values = BTreeMap<String, String>;
+
+/// The value with which a written schedule keeps a variable from being drawn.
+pub(super) const DEFAULT: &str = "default";
+/// Each variable leaves its default in one of this many runs.
+const ONE_IN: u32 = 4;
+
+impl Variable {
+    pub(super) fn is_of_brokers(&self) -> bool {
+        matches!(self.place, Place::Broker)
+    }
+
+    /// Whether an audit may draw it for this plan.
+    pub(super) fn is_open(&self, audit: &Audit, plan: &RunPlan) -> bool {
+        let (driver, worker) = (plan.cluster.driver.as_str(), &plan.worker);
+        let is_served = match self.on {
+            On::Any => true,
+            On::Known => matches!(driver, "kafka" | "testbed"),
+            On::Kafka => driver == "kafka",
+            On::ConsumerProtocol => {
+                audit.survey.as_ref().is_some_and(|survey| survey.has_consumer_protocol)
+            }
+        };
+        let is_set = |name: &&str| match self.place {
+            Place::Broker | Place::Topic => {
+                plan.cluster.settings.expose().contains_key(*name)
+                    || worker
+                        .workload
+                        .topics(worker)
+                        .iter()
+                        .any(|one| one.configs.contains_key(*name))
+            }
+            Place::Client => worker.client.properties.expose().contains_key(*name),
+            Place::Run(_) => audit.is_given(name),
+        };
+        is_served
+            && (self.workloads.is_empty() || self.workloads.contains(&worker.workload))
+            && !self.also.iter().chain([&self.name]).any(is_set)
+    }
+
+    fn set(&self, plan: &mut RunPlan, value: &str) -> Option<()> {
+        let settings = match self.place {
+            Place::Broker => plan.cluster.settings.expose_mut(),
+            Place::Topic => &mut plan.worker.topic.configs,
+            Place::Client => plan.worker.client.properties.expose_mut(),
+            Place::Run(set) => return set(plan, value),
+        };
+        settings.insert(self.name.into(), value.into());
+        Some(())
+    }
+}
+
+/// Draws these variables for a plan, except where a value is `wanted`. Returns those that have left their defaults.
+pub(super) fn draw(
+    audit: &Audit,
+    plan: &mut RunPlan,
+    of_brokers: bool,
+    wanted: &Values,
+    rng: &mut impl Rng,
+) -> Values {
+    let mut drawn = Values::new();
+    for variable in VARIABLES.iter().filter(|one| one.is_of_brokers() == of_brokers) {
+        // Both numbers are always drawn, so that a setting of the user's changes no other.
+        let (is_due, own) = (rng.random_ratio(1, ONE_IN), variable.values.choose(rng).copied());
+        let own = own.filter(|value| is_due && !has_failed(audit, variable.name, value));
+        let value = wanted.get(variable.name).map(String::as_str).or(own);
+        if let Some(value) =
+            value.filter(|value| *value != DEFAULT && variable.is_open(audit, plan))
+            && variable.set(plan, value).is_some()
+        {
+            drawn.insert(variable.name.into(), value.into());
+        }
+    }
+    drawn
+}
+
+/// Whether no run with this value has been conclusive, although there was one: the cluster or this machine may not support it.
+fn has_failed(audit: &Audit, name: &str, value: &str) -> bool {
+    let has_it = |drawn: &Values| drawn.get(name).is_some_and(|own| own == value);
+    let runs = Vec::from_iter(
+        audit.outcomes().filter(|(turn, _)| has_it(&turn.drawn)).map(|(_, one)| one),
+    );
+    let is_useless = runs.iter().all(|one| one.inconclusive.is_some() && one.broken.is_empty());
+    !runs.is_empty() && is_useless
+}
+
+/// Gives a plan its share of the load of so many workloads, and transactions where they are optional.
+pub(super) fn adapt(audit: &Audit, plan: &mut RunPlan, workloads: u32) {
+    let is_known = matches!(plan.cluster.driver.as_str(), "kafka" | "testbed");
+    let worker = &mut plan.worker;
+    if !audit.is_given("rate") {
+        // The load on somebody's running cluster is theirs to raise.
+        worker.rate *= if plan.cluster.outlives_runs() { 1.0 } else { 1.5 } / f64::from(workloads);
+    }
+    if workloads > 1 && !audit.is_given("concurrency") {
+        worker.concurrency = worker.concurrency.div_ceil(2).max(6).min(worker.concurrency);
+    }
+    if worker.workload == Workload::Compacted
+        && worker.client.idempotence
+        && worker.concurrency >= 3
+    {
+        let is_served =
+            |survey: &perjury_run::Survey| !survey.unsupported.contains_key(Workload::Txn.as_str());
+        worker.transactions = is_known || audit.survey.as_ref().is_some_and(is_served);
+        if worker.transactions && !plan.sources.contains_key("isolation_level") {
+            worker.client.isolation_level = IsolationLevel::ReadCommitted;
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! All that an audit can vary: faults, the requests that they hit, and settings. The manual's tables are generated from here.
+//!
+//! No value weakens a promise. The extremes make rare paths common: a log that rolls every second, a fetch that holds one batch.
+
+use super::strike::Api;
+use perjury_history::{FaultDomain, Maintenance};
+use perjury_run::{Clusters, RunPlan, Settings};
+use perjury_worker::plan::Workload::{
+    self, Admin, Compacted, ExactlyOnce, Fencing, Group, ListOffsets, Queue, Share, Txn,
+};
+use perjury_worker::plan::{Action, FaultKind};
+
+/// The workloads in the order of their first turns, each with its share of the later ones. The first three need no coordinator, so they
+/// can meet a power loss together.
+pub(super) const WORKLOADS: [(Workload, u64); 9] = [
+    (Queue, 4),
+    (ListOffsets, 2),
+    (Admin, 1),
+    (Txn, 3),
+    (Compacted, 2),
+    (ExactlyOnce, 2),
+    (Group, 3),
+    (Share, 3),
+    (Fencing, 2),
+];
+
+/// How likely a fault is.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Odds {
+    /// In how many rounds of a hundred it is switched on.
+    pub(super) on_percent: u32,
+    /// How often it is then drawn, relative to the others.
+    pub(super) weight: u32,
+}
+
+/// A fault that damages disks or forges answers has none: it would excuse a loss, or cause one.
+pub(super) fn odds(action: Action) -> Option<Odds> {
+    use FaultKind::{
+        BitFlip, CutFetch, DiskError, ForgeResponse, Kill, LoseTail, Partition, Pause,
+    };
+    let (on_percent, weight) = match action {
+        Action::Fault(Kill) => (85, 16),
+        Action::Fault(Pause | Partition) => (60, 8),
+        Action::Fault(LoseTail) => (100, 4),
+        Action::Maintenance(Maintenance::Reassign | Maintenance::TransferLeadership) => (40, 6),
+        Action::Fault(BitFlip | DiskError | ForgeResponse | CutFetch) | Action::Maintenance(_) => {
+            return None;
+        }
+        Action::Fault(kind) if !FaultKind::BREAKING.contains(&kind) => return None,
+        Action::Fault(kind) if Api::Produce.takes(kind) => (60, 4),
+        Action::Fault(kind) if matches!(kind.domain(), FaultDomain::Disk | FaultDomain::Clock) => {
+            (5, 3)
+        }
+        Action::Fault(_) => (15, 3),
+    };
+    Some(Odds { on_percent, weight })
+}
+
+/// The requests that a workload is about.
+pub(super) fn requests(workload: Workload) -> &'static [Api] {
+    match workload {
+        Queue | Compacted | ListOffsets => &[Api::Produce],
+        Txn => &[
+            Api::EndTxn,
+            Api::Produce,
+            Api::TxnOffsetCommit,
+            Api::AddPartitionsToTxn,
+            Api::AddOffsetsToTxn,
+        ],
+        ExactlyOnce => &[Api::EndTxn, Api::TxnOffsetCommit],
+        Fencing => &[Api::InitProducerId, Api::Produce],
+        Group => &[Api::OffsetCommit, Api::JoinGroup, Api::SyncGroup],
+        Share => &[Api::ShareAcknowledge, Api::ShareFetch],
+        Admin => &[Api::DeleteRecords],
+    }
+}
+
+/// Where a value goes.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Place {
+    /// Into `server.properties`, when a cluster is formed.
+    Broker,
+    Topic,
+    Client,
+    /// Into the plan of the run.
+    Run(fn(&mut RunPlan, &str) -> Option<()>),
+}
+
+/// On which clusters a variable is drawn.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum On {
+    Any,
+    /// The embedded cluster, and the Apache Kafka that Perjury starts. Other products may refuse the setting.
+    Known,
+    Kafka,
+    /// Those that serve KIP-848.
+    ConsumerProtocol,
+}
+
+/// A setting, and the values that it takes besides its default.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Variable {
+    pub(super) name: &'static str,
+    pub(super) place: Place,
+    pub(super) values: &'static [&'static str],
+    pub(super) on: On,
+    /// The workloads that it matters to; all if there is none.
+    pub(super) workloads: &'static [Workload],
+    /// The other names under which a user may have decided it.
+    pub(super) also: &'static [&'static str],
+}
+
+type Words = &'static [&'static str];
+
+const fn variable(name: &'static str, place: Place, on: On, values: Words) -> Variable {
+    Variable { name, place, values, on, workloads: &[], also: &[] }
+}
+
+const fn broker(name: &'static str, values: Words) -> Variable {
+    variable(name, Place::Broker, On::Kafka, values)
+}
+
+const fn topic(name: &'static str, values: Words) -> Variable {
+    variable(name, Place::Topic, On::Known, values)
+}
+
+const fn client(name: &'static str, values: Words) -> Variable {
+    variable(name, Place::Client, On::Any, values)
+}
+
+const fn run(
+    name: &'static str,
+    values: Words,
+    set: fn(&mut RunPlan, &str) -> Option<()>,
+) -> Variable {
+    variable(name, Place::Run(set), On::Any, values)
+}
+
+impl Variable {
+    const fn on(self, on: On) -> Self {
+        Variable { on, ..self }
+    }
+
+    const fn of(self, workloads: &'static [Workload]) -> Self {
+        Variable { workloads, ..self }
+    }
+
+    const fn also(self, also: Words) -> Self {
+        Variable { also, ..self }
+    }
+}
+
+fn parse<T: std::str::FromStr>(field: &mut T, value: &str) -> Option<()> {
+    value.parse().ok().map(|value| *field = value)
+}
+
+fn set_client(plan: &mut RunPlan, name: &str) -> Option<()> {
+    let chosen = Settings { client: Some(name.into()), ..Settings::default() };
+    chosen.choose_client(plan, &Clusters::default()).ok()
+}
+
+const CODECS: Words = &["gzip", "snappy", "lz4", "zstd"];
+const TRANSACTIONAL: &[Workload] = &[Txn, ExactlyOnce, Fencing];
+
+pub(super) static VARIABLES: &[Variable] = &[
+    broker("num.replica.fetchers", &["3"]),
+    broker("replica.fetch.max.bytes", &["16384"]),
+    broker("replica.fetch.wait.max.ms", &["20"]),
+    broker("replica.high.watermark.checkpoint.interval.ms", &["200", "600000"]),
+    broker("max.incremental.fetch.session.cache.slots", &["0", "8"]),
+    broker("offsets.topic.num.partitions", &["1"]),
+    broker("offsets.load.buffer.size", &["1024"]),
+    broker("transaction.state.log.num.partitions", &["1"]),
+    broker("transaction.state.log.load.buffer.size", &["1024"]),
+    broker("metadata.log.max.record.bytes.between.snapshots", &["8192"]),
+    topic("compression.type", CODECS),
+    topic("segment.ms", &["1000"]).also(&["log.roll.ms", "log.roll.hours"]),
+    topic("index.interval.bytes", &["1", "1048576"])
+        .on(On::Kafka)
+        .also(&["log.index.interval.bytes"]),
+    topic("message.timestamp.type", &["LogAppendTime"])
+        .of(&[ListOffsets])
+        .also(&["log.message.timestamp.type"]),
+    run("client", &["java"], set_client).on(On::Kafka).also(&[
+        "client_version",
+        "client_command",
+        "command_config",
+        "properties",
+    ]),
+    client("compression.codec", CODECS).also(&["compression.type"]),
+    client("linger.ms", &["0", "30"]).also(&["queue.buffering.max.ms"]),
+    client("max.in.flight.requests.per.connection", &["1"]).also(&["max.in.flight"]),
+    client("max.partition.fetch.bytes", &["4096"]).also(&["fetch.message.max.bytes"]),
+    client("fetch.min.bytes", &["65536"]),
+    client("group.protocol", &["consumer"]).on(On::ConsumerProtocol).of(&[Group]).also(&[
+        "partition.assignment.strategy",
+        "session.timeout.ms",
+        "heartbeat.interval.ms",
+    ]),
+    client("partition.assignment.strategy", &["cooperative-sticky", "roundrobin"])
+        .of(&[Group])
+        .also(&["group.protocol"]),
+    run("partitions", &["1", "9"], |plan, value| parse(&mut plan.worker.topic.partitions, value))
+        .of(&[Queue, ListOffsets, Txn, Compacted]),
+    run("shape", &["one-by-one", "pipelined"], |plan, value| parse(&mut plan.worker.shape, value)),
+    run("burst", &["2", "128"], |plan, value| parse(&mut plan.worker.burst, value))
+        .of(&[Queue, ListOffsets]),
+    run("record_size", &["300", "3000"], |plan, value| {
+        parse(&mut plan.worker.client.record_size, value)
+    }),
+    run("poll_ratio", &["0.1", "0.7"], |plan, value| parse(&mut plan.worker.poll_ratio, value))
+        .of(&[Queue, Txn]),
+    run("transaction_mix.steps_max", &["1", "16"], |plan, value| {
+        parse(&mut plan.worker.transaction_mix.steps_max, value)
+    })
+    .of(&[Txn]),
+    run("transaction_mix.abort_one_in", &["2", "100"], |plan, value| {
+        parse(&mut plan.worker.transaction_mix.abort_one_in, value)
+    })
+    .of(TRANSACTIONAL),
+    run("transaction_mix.crash_one_in", &["15"], |plan, value| {
+        parse(&mut plan.worker.transaction_mix.crash_one_in, value)
+    })
+    .of(TRANSACTIONAL),
+];

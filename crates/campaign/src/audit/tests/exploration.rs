@@ -1,0 +1,269 @@
+//! The rounds that an audit chooses.
+
+use super::*;
+use crate::audit::strike::Api;
+use crate::audit::table::{On, Place, VARIABLES, WORKLOADS, odds, requests};
+use crate::audit::written::WRITTEN;
+use perjury_worker::plan::Target;
+
+const KAFKA: &str = "cluster = 'kafka'";
+
+#[test]
+fn an_audit_spends_its_time_on_all_workloads_side_by_side() {
+    for (settings, seed) in
+        ["", KAFKA].into_iter().flat_map(|settings| (0..10).map(move |seed| (settings, seed)))
+    {
+        let (audit, plans) = played(settings, seed, &survey(), |_, _| ());
+        assert!(
+            (280_000..=300_000).contains(&audit.spent_ms()),
+            "seed {seed}: {}",
+            audit.spent_ms()
+        );
+        let all = WORKLOADS.map(|(workload, _)| workload).into_iter();
+        let served = Vec::from_iter(all.filter(|one| *one != Workload::Share || settings == KAFKA));
+        assert_eq!(
+            Vec::from_iter(plans[..served.len()].iter().map(|plan| plan.worker.workload)),
+            served
+        );
+        for round in plans.chunks(3) {
+            let of_brokers = |plan: &RunPlan| {
+                let all = plan.worker.schedule.iter().filter(|one| !one.is_of_requests());
+                Vec::from_iter(all.map(|one| (one.fault, one.at_ms, one.f)))
+            };
+            for plan in round {
+                assert_eq!(plan.validate(), Ok(()), "seed {seed}");
+                assert!(plan.accesses().is_empty());
+                assert_eq!(
+                    (&plan.cluster, of_brokers(plan)),
+                    (&round[0].cluster, of_brokers(&round[0]))
+                );
+            }
+            let shared: usize =
+                round.iter().map(|plan| plan.round.as_ref().unwrap().shared_faults.len()).sum();
+            assert_eq!(shared, 2 * of_brokers(&round[0]).len(), "one run aims each fault");
+        }
+        assert_eq!(scorecard(audit).verdict, perjury_checker::Verdict::Valid, "{settings} {seed}");
+    }
+}
+
+#[test]
+fn a_long_audit_tries_the_whole_table_and_each_written_schedule_once() {
+    let (audit, plans) = play(begun_as(&lasting(180), KAFKA, 1).unwrap(), &survey(), |_, _| ());
+    assert_eq!(WRITTEN.len(), include_str!("../written.toml").matches("[[schedule]]").count());
+    for one in WRITTEN.iter() {
+        let is_known = perjury_report::catalogue::brief::brief(&one.bug).is_some()
+            || one.bug.parse::<perjury_testbed::Bug>().is_ok();
+        assert!(
+            is_known && one.set.keys().all(|name| VARIABLES.iter().any(|own| own.name == name)),
+            "{}",
+            one.bug
+        );
+        assert_eq!(
+            audit.turns.iter().filter(|turn| turn.written.contains(&one.bug)).count(),
+            1,
+            "{}",
+            one.bug
+        );
+    }
+    assert!(plans.iter().all(|plan| plan.validate().is_ok() && plan.accesses().is_empty()));
+    assert!(
+        plans
+            .iter()
+            .flat_map(|plan| &plan.worker.schedule)
+            .any(|fault| fault.target == Target::Controller)
+    );
+    let subsets = BTreeSet::from_iter(plans.iter().map(|plan| plan.worker.fault_kinds()));
+    assert!(
+        subsets.len() > 8 && subsets.iter().any(|kinds| !kinds.contains(&FaultType::Kill)),
+        "{subsets:?}"
+    );
+    let search = scorecard(audit).search.unwrap();
+    assert_eq!(Vec::from_iter(search.choices.iter().flat_map(|one| &one.untried)), [""; 0]);
+    assert_eq!(search.choices.len(), VARIABLES.len() + 2);
+    assert!(search.clusters * 2 < search.rounds, "{}", search.summary);
+}
+
+#[test]
+fn written_schedules_can_be_switched_off() {
+    let plan = AuditPlan { written_schedules: Some(false), ..lasting(30) };
+    let (audit, _) = play(begun_as(&plan, KAFKA, 1).unwrap(), &survey(), |_, _| ());
+    assert!(audit.turns.iter().all(|turn| turn.written.is_empty()));
+    assert_eq!(scorecard(audit).verdict, perjury_checker::Verdict::Valid);
+}
+
+#[test]
+fn what_the_user_has_set_stays_fixed_and_nothing_else() {
+    let given = "cluster = 'kafka'\nproperties = { 'compression.type' = 'lz4' }\npartitions = 2\nrate = 50\ncluster_set = { 'num.replica.fetchers' = 2 }";
+    let (audit, plans) = play(begun_as(&lasting(60), given, 1).unwrap(), &survey(), |_, _| ());
+    for RunPlan { worker, cluster, .. } in &plans {
+        assert_eq!(
+            (
+                worker.topic.partitions,
+                worker.rate,
+                &*cluster.settings.expose()["num.replica.fetchers"]
+            ),
+            (2, 50.0, "2")
+        );
+        assert_eq!(
+            Vec::from_iter(
+                worker
+                    .client
+                    .properties
+                    .expose()
+                    .iter()
+                    .filter(|(name, _)| name.starts_with("compression"))
+                    .map(|(_, codec)| codec)
+            ),
+            ["lz4"]
+        );
+    }
+    let drawn = BTreeSet::from_iter(
+        audit.turns.iter().flat_map(|turn| turn.drawn.keys().map(String::as_str)),
+    );
+    assert!(
+        drawn.is_superset(&["linger.ms", "segment.ms", "shape", "replica.fetch.max.bytes"].into()),
+        "{drawn:?}"
+    );
+}
+
+#[test]
+fn workloads_that_would_share_a_name_take_turns() {
+    assert_eq!(begun("properties = { 'group.id' = 'mine' }", 1).unwrap().1.len(), 1);
+}
+
+#[test]
+fn an_inconclusive_first_run_is_repeated_before_any_other() {
+    let (_, plans) = played("", 1, &survey(), |workload, outcome| {
+        outcome.inconclusive = (workload == Workload::Admin).then(|| "too few deletions".into());
+    });
+    assert_eq!(plans[8].worker.workload, Workload::Admin);
+}
+
+#[test]
+fn lasting_damage_ends_a_cluster() {
+    let ages = |promise: Promise| {
+        let (audit, _) = played("workload = 'queue'", 1, &survey(), |_, outcome| {
+            drop(outcome.broken.insert(promise, finding("x")))
+        });
+        Vec::from_iter(audit.turns[..3].iter().map(|turn| turn.after))
+    };
+    assert_eq!([Promise::Order, Promise::Recovery].map(ages), [[0, 1, 2], [0, 0, 0]]);
+}
+
+#[test]
+fn a_finding_is_repeated_alone_once_and_its_cause_is_not_provoked_again() {
+    let found = |workload, outcome: &mut Outcome| {
+        if workload == Workload::Txn {
+            outcome.findings = vec![finding("late-end-of-transaction")];
+            outcome.broken.insert(Promise::Isolation, finding("late-end-of-transaction"));
+        }
+    };
+    let (audit, plans) = played("", 1, &survey(), found);
+    let at = |is_it: fn(&Turn) -> bool| {
+        Vec::from_iter((0..plans.len()).filter(|at| is_it(&audit.turns[*at])))
+    };
+    let (first, [again]) = (
+        at(|turn| turn.workload == Workload::Txn)[0],
+        at(|turn| turn.repeats.is_some())[..].try_into().unwrap(),
+    );
+    assert_eq!((&plans[again].worker, audit.rounds_up_to(again).len()), (&plans[first].worker, 1));
+    assert_eq!(audit.rounds_up_to(first), [0..3, 3..6]);
+    let mut later = audit.turns[6..]
+        .iter()
+        .filter(|turn| turn.repeats.is_none())
+        .flat_map(|turn| &turn.strikes);
+    assert!(
+        !later.any(|(_, one)| one.action == FaultType::LateRequest && one.api == Some(Api::EndTxn))
+    );
+    assert_eq!(scorecard(audit).findings[0].repetition, Some(Repetition::Showed));
+}
+
+#[test]
+fn a_fault_that_hits_several_runs_counts_once() {
+    let (audit, plans) = played("", 1, &survey(), |_, _| ());
+    let own = |plan: &RunPlan| {
+        plan.worker.schedule.len() - plan.round.as_ref().unwrap().shared_faults.len()
+    };
+    assert_eq!(scorecard(audit).effort.faults, plans.iter().map(own).sum::<usize>() as u64);
+}
+
+fn code<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
+    Vec::from_iter(words.into_iter().map(|word| format!("`{word}`"))).join(", ")
+}
+
+fn tables() -> [(&'static str, Vec<String>); 4] {
+    let workloads = WORKLOADS.map(|(workload, _)| {
+        let api = |api: &Api| {
+            format!("{api:?}{}", if api.takes(FaultType::LateRequest) { "" } else { "¹" })
+        };
+        let tries = perjury_run::promises::tries;
+        let own = Promise::ALL
+            .into_iter()
+            .filter(|one| tries(workload, *one) && !tries(Workload::Queue, *one));
+        let requests = Vec::from_iter(requests(workload).iter().map(api)).join(", ");
+        format!(
+            "`{}` | {requests} | {}",
+            workload.as_str(),
+            Vec::from_iter(own.map(Promise::name)).join(", ")
+        )
+    });
+    let mut faults = BTreeMap::<_, Vec<_>>::new();
+    let maintenance = [Maintenance::Reassign, Maintenance::TransferLeadership].map(Action::from);
+    for action in FaultType::BREAKING.iter().copied().map(Action::from).chain(maintenance) {
+        odds(action).inspect(|odds| {
+            faults.entry((odds.on_percent, odds.weight)).or_default().push(action.as_str())
+        });
+    }
+    let faults = faults
+        .into_iter()
+        .rev()
+        .map(|((on, weight), kinds)| format!("{} | {on} % | {weight}", code(kinds)));
+    let settings = VARIABLES.iter().map(|one| {
+        let of = match one.place {
+            Place::Broker => "brokers",
+            Place::Topic => "topic",
+            Place::Client => "clients",
+            Place::Run(_) => "run",
+        };
+        let on = match one.on {
+            On::Any => "",
+            On::Known => "`kafka`, embedded",
+            On::Kafka => "`kafka`",
+            On::ConsumerProtocol => "with KIP-848",
+        };
+        let workloads = code(one.workloads.iter().map(|one| one.as_str()));
+        format!("`{}` | {of} | {} | {workloads} | {on}", one.name, code(one.values.iter().copied()))
+    });
+    let written = WORKLOADS.iter().filter_map(|(workload, _)| {
+        let bugs = code(
+            WRITTEN.iter().filter(|one| one.workload == *workload).map(|one| one.bug.as_str()),
+        );
+        (!bugs.is_empty()).then(|| format!("`{}` | {bugs}", workload.as_str()))
+    });
+    [
+        ("| workload | requests that are hit |", workloads.into()),
+        ("| faults | switched on in |", faults.collect()),
+        ("| setting | of |", settings.collect()),
+        ("| workload | bugs |", written.collect()),
+    ]
+}
+
+#[test]
+fn the_manual_has_all_that_can_vary() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/manual/what-an-audit-varies.md");
+    let page = std::fs::read_to_string(path).unwrap();
+    let mut renewed = page.clone();
+    for (head, rows) in tables() {
+        let head = renewed.find(head).unwrap();
+        let start = head + renewed[head..].find("---|\n").unwrap() + 5;
+        let end = renewed[start - 1..].find("\n\n").map_or(renewed.len(), |at| start + at);
+        renewed.replace_range(
+            start..end,
+            &String::from_iter(rows.iter().map(|row| format!("| {row} |\n"))),
+        );
+    }
+    if renewed != page {
+        std::fs::write(path, renewed).unwrap();
+        panic!("the tables in what-an-audit-varies.md were stale, and are renewed");
+    }
+}
