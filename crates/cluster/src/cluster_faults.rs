@@ -36,7 +36,7 @@ impl Cluster {
         }
     }
 
-    /// Heals a fault: undoes it, and starts the nodes that are then not running. The results come in the order of
+    /// Heals a fault: undoes it, and starts the nodes that it may have stopped. The results come in the order of
     /// `nodes`; a fault that heals itself has none.
     pub async fn heal(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Outcomes {
         match (fault.kind, fault.kind.domain()) {
@@ -45,6 +45,8 @@ impl Cluster {
             }
             (FaultKind::Pause, _) => self.inject(FaultKind::Resume, nodes).await,
             (_, FaultDomain::Process) => Vec::new(),
+            // It has not stopped a node, so one that is down has crashed or belongs to another fault.
+            (_, FaultDomain::Frames) => self.driver().heal(fault, nodes).await,
             _ => {
                 let healed = self.driver().heal(fault, nodes).await;
                 let down: Vec<NodeId> = nodes

@@ -15,13 +15,13 @@ use perjury_history::note::{Observation, RunNote, RunPhase};
 use perjury_store::RunDir;
 use perjury_worker::driver::ClientDriver;
 use perjury_worker::observe::{self, CurrentFault};
+use perjury_worker::pacing::StartLine;
 use perjury_worker::recorder::{Draft, Recorder, RecorderError};
 use perjury_worker::session::Shared;
 use perjury_worker::workloads::FinalPhase;
 use perjury_worker::{nemesis, recovery, workloads};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::sync::Barrier;
 use tokio::sync::mpsc::Receiver;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -131,7 +131,7 @@ async fn side_by_side(
         let why = || error.clone().map_or(Interruption::Interrupted, Interruption::Formation);
         return runs.iter().map(|_| Err(why())).collect();
     };
-    let start_line = Arc::new(Barrier::new(runs.len()));
+    let start_line = Arc::new(StartLine::of(runs.len()));
     let ready = join_all(runs.iter().map(|run| set_up(run, common, start_line.clone()))).await;
     let all = Vec::from_iter(ready.iter().map(|one| one.as_ref().ok().cloned()));
     let in_round = runs
@@ -213,7 +213,7 @@ async fn form(
 async fn set_up(
     Run { plan, recorder, clients, .. }: &Run<'_>,
     common: &Common<'_>,
-    start_line: Arc<Barrier>,
+    start_line: Arc<StartLine>,
 ) -> Result<Arc<Shared>, Interruption> {
     let (cluster, console) = (common.cluster, common.means.console);
     recorder.record(Draft::note(Observation::Configuration(cluster.driver().describe())))?;

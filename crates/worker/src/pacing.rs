@@ -24,8 +24,30 @@ pub struct PhaseClock {
     length: Duration,
     began: OnceLock<Instant>,
     begins: CancellationToken,
-    /// Where the workloads that run side by side wait for each other, so that they also end together.
-    start_line: Option<Arc<Barrier>>,
+    start_line: Option<Arc<StartLine>>,
+}
+
+/// Where the workloads that run side by side wait for each other, so that they also end together.
+#[derive(Debug)]
+pub struct StartLine {
+    all: Barrier,
+    go: CancellationToken,
+}
+
+impl StartLine {
+    /// How long the first workload waits for the others. A JVM's clients may take much longer, and get going under the first fault.
+    const PATIENCE: Duration = Duration::from_secs(3);
+
+    /// That of so many workloads.
+    #[must_use]
+    pub fn of(workloads: usize) -> Self {
+        StartLine { all: Barrier::new(workloads), go: CancellationToken::new() }
+    }
+
+    async fn cross(&self) {
+        self.go.run_until_cancelled(tokio::time::timeout(Self::PATIENCE, self.all.wait())).await;
+        self.go.cancel();
+    }
 }
 
 impl PhaseClock {
@@ -40,9 +62,9 @@ impl PhaseClock {
         }
     }
 
-    /// The same for one of the workloads that share this barrier.
+    /// The same for one of the workloads that share this line.
     #[must_use]
-    pub fn together(self, start_line: Arc<Barrier>) -> Self {
+    pub fn together(self, start_line: Arc<StartLine>) -> Self {
         PhaseClock { start_line: Some(start_line), ..self }
     }
 
@@ -76,11 +98,13 @@ pub(crate) async fn warm_up(shared: &Shared, stop: &CancellationToken) {
         Workload::Fencing => shared.plan.concurrency.div_ceil(2),
         _ => shared.plan.concurrency,
     };
-    while shared.recorder.answered() < threads && Instant::now() < limit && !stop.is_cancelled() {
+    let line = shared.time.start_line.as_deref();
+    let is_late = || Instant::now() >= limit || line.is_some_and(|line| line.go.is_cancelled());
+    while shared.recorder.answered() < threads && !is_late() && !stop.is_cancelled() {
         tokio::time::sleep(LOOK).await;
     }
-    if let Some(others) = &shared.time.start_line {
-        stop.run_until_cancelled(tokio::time::timeout_at(limit, others.wait())).await;
+    if let Some(line) = line {
+        line.cross().await;
     }
     shared.time.begin();
 }

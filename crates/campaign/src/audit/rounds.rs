@@ -125,28 +125,17 @@ fn exploration(audit: &Audit, last: Option<&RunPlan>, rng: &mut impl Rng) -> Opt
         return None;
     }
     let after = kept.and(audit.turns.last()).map_or(0, |last| last.after + 1);
-    let (mut plans, mut drawn) = (Vec::new(), Vec::<Values>::new());
-    for (base, part) in bases.iter().zip(&strikes.parts) {
-        let mut plan = RunPlan {
-            cluster: cluster.clone(),
-            round: Some(InRound { after, ..InRound::default() }),
-            ..(*base).clone()
-        };
+    let of_round = |base: &&RunPlan| {
+        let round = Some(InRound { after, ..InRound::default() });
+        let mut plan = RunPlan { cluster: cluster.clone(), round, ..(*base).clone() };
         plan.worker.time_limit_ms = length_ms;
         if after > 0 {
             plan.worker.topic.topic += &format!("-round{}", after + 1);
         }
-        settings::adapt(audit, &mut plan, u32::try_from(bases.len()).unwrap_or(1));
-        let mut wanted = part.wanted.clone();
-        // A second JVM of clients would take the processors that a broker needs to restart.
-        if names.contains(&Workload::Share)
-            || drawn.iter().any(|other| other.contains_key("client"))
-        {
-            wanted.insert("client".into(), settings::DEFAULT.into());
-        }
-        drawn.push(settings::draw(audit, &mut plan, false, &wanted, rng));
-        plans.push(plan);
-    }
+        plan
+    };
+    let mut plans = Vec::from_iter(bases.iter().map(of_round));
+    let drawn = draw_settings(audit, &mut plans, &strikes, rng);
     let aimed = strikes.lay_out(&swarm, &mut plans, rng);
     let placement = place(&mut plans, kept);
     let ends_cluster = loses_power || upgrade_ms > 0 || placement.disk_mib.is_some();
@@ -158,6 +147,27 @@ fn exploration(audit: &Audit, last: Option<&RunPlan>, rng: &mut impl Rng) -> Opt
             plan,
         )
     })))
+}
+
+/// Draws the settings of each run, and returns those that have left their defaults.
+fn draw_settings(
+    audit: &Audit,
+    plans: &mut [RunPlan],
+    strikes: &Strikes,
+    rng: &mut impl Rng,
+) -> Vec<Values> {
+    let (width, mut drawn) = (u32::try_from(plans.len()).unwrap_or(1), Vec::<Values>::new());
+    let has_share = plans.iter().any(|plan| plan.worker.workload == Workload::Share);
+    for (plan, part) in plans.iter_mut().zip(&strikes.parts) {
+        settings::adapt(audit, plan, width);
+        let mut wanted = part.wanted.clone();
+        // A second JVM of clients would take the processors that a broker needs to restart.
+        if has_share || drawn.iter().any(|other| other.contains_key("client")) {
+            wanted.insert("client".into(), settings::DEFAULT.into());
+        }
+        drawn.push(settings::draw(audit, plan, false, &wanted, rng));
+    }
+    drawn
 }
 
 /// Gives all plans the placement that any of them needs. That of a cluster which is `kept` stays.

@@ -89,7 +89,11 @@ fn absence(
     let kept = kept_ms.saturating_mul(1_000_000);
     let removable = written.saturating_add(kept);
     let was_in_sync = replicas.was_in_sync(node, replicas.term_at(removable)?.node, removable)?;
+    // A broker that answers again is still away until it has caught up.
+    let out_since =
+        || Some(replicas.left_in_sync(node, replicas.term_at(written)?.node, written)?.time);
     let fault = chain::outage_of(ctx, node, written.saturating_add(MARKER_NS))
+        .or_else(|| chain::outage_of(ctx, node, out_since()?))
         .filter(|_| !was_in_sync && removable < read)?;
     let mut chain = chain::of_example(ctx, example);
     chain.extend([fault, chain::elected(ctx, term, "")]);

@@ -158,6 +158,95 @@ fn an_audit_finds_a_bug_of_transactions_and_shows_its_scorecard_in_every_form() 
     assert!(shown(&["-o", "html"]).contains(r#""standing":"broken""#));
 }
 
+fn runs_of(store: &Path, card: &Value) -> Vec<std::path::PathBuf> {
+    let shown = perjury(&[
+        "campaign",
+        "show",
+        card["id"].as_str().unwrap(),
+        "--store",
+        store.to_str().unwrap(),
+    ]);
+    json(&shown)["runs"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|run| store.join(run["run"].as_str().unwrap()))
+        .collect()
+}
+
+fn history(run: &Path) -> Vec<Value> {
+    let text = std::fs::read_to_string(run.join("history.jsonl")).unwrap();
+    text.lines().skip(1).map(|row| row.parse().unwrap()).collect()
+}
+
+#[test]
+fn workloads_share_a_cluster_and_its_faults_and_keep_their_own_histories() {
+    let (_turn, store) = (turn(), tempfile::tempdir().unwrap());
+    let options = [
+        "--time-limit",
+        "45s",
+        "--rate",
+        "60",
+        "-c",
+        "6",
+        "--seed",
+        "1",
+        "--faults",
+        "kill,drop-response",
+        "-o",
+        "json",
+    ];
+    let card = json(&audit(store.path(), &options));
+    assert_eq!(card["findings"], serde_json::json!([]), "{card:#}");
+    let runs = runs_of(store.path(), &card);
+    let steps = |run: &Path, f: &str| {
+        let own =
+            history(run).into_iter().filter(|row| row["f"] == f && row["process"] == "nemesis");
+        Vec::from_iter(
+            own.map(|row| ["fault", "phase", "nodes"].map(|field| row["value"][field].clone())),
+        )
+    };
+    let [first, second, .., last] = &runs[..] else { panic!("{card:#}") };
+    assert!(!steps(first, "kill").is_empty() && steps(first, "kill") == steps(second, "kill"));
+    let lost = steps(first, "drop-response");
+    assert!(
+        !lost.is_empty() && steps(second, "drop-response").iter().all(|step| !lost.contains(step))
+    );
+    let rows = history(first);
+    assert!(rows.iter().all(|row| {
+        row["value"]["topic"]
+            .as_str()
+            .is_none_or(|topic| topic == "perjury-queue" || topic.starts_with("__"))
+    }));
+    // The healing of a lost response must not start a broker that a kill keeps down.
+    assert!(
+        !rows
+            .iter()
+            .any(|row| row["f"] == "kill" && row.to_string().contains("is already running"))
+    );
+
+    assert!(
+        !history(last).iter().any(|row| row["f"] == "formation"),
+        "a later round finds its cluster running"
+    );
+    assert!(last.join("nodes/1/stderr.log").is_file() && !last.join("nodes/1/data").exists());
+    assert_eq!(card["search"]["clusters"], 1, "{card:#}");
+
+    let at = store.path().to_str().unwrap();
+    let again = perjury(&["replay", "--rounds", second.to_str().unwrap(), "--store", at]);
+    assert_eq!(
+        stderr(&again).matches("\nrun     ").count()
+            + usize::from(stderr(&again).starts_with("run ")),
+        3,
+        "{}",
+        stderr(&again)
+    );
+    assert!(stdout(&again).contains("audit-list-offsets"), "{}", stdout(&again));
+    let refused = perjury(&["replay", "--rounds", "audit-list-offsets", "--store", at]);
+    assert!(stderr(&refused).contains("leave out --rounds"), "{}", stderr(&refused));
+    assert_eq!(processes_of(store.path()), [0; 0]);
+}
+
 #[test]
 fn an_audit_that_was_killed_resumes() {
     let (_turn, store) = (turn(), tempfile::tempdir().unwrap());

@@ -54,10 +54,8 @@ impl FrameFaults<'_> {
         let went_elsewhere = || {
             !link.has_hit(rule) && proxy.each(|_, _| true).iter().any(|other| other.has_hit(rule))
         };
-        while !(link.has_hit(rule) && effect(rule, &before, &link.counts()))
-            && !went_elsewhere()
-            && Instant::now() < deadline
-        {
+        let has_shown = || link.has_hit(rule) && effect(rule, &before, &link.counts());
+        while !has_shown() && !went_elsewhere() && Instant::now() < deadline {
             tokio::time::sleep(POLL).await;
         }
         Ok(vec![self.seen_at(&link, node, rule, &before)])
@@ -142,7 +140,9 @@ impl FrameFaults<'_> {
         } else {
             link.remove_rule(rule(fault.kind, &fault.settings)?);
         }
-        let (_, answered) = answer_state(&link.address().to_string(), PATIENCE).await;
+        // The node may be paused by another fault, which must not hold up the next one of requests.
+        let limit = if whole(fault) { PATIENCE } else { OPPORTUNITY / 2 };
+        let (_, answered) = answer_state(&link.address().to_string(), limit).await;
         let after = if answered { "answers" } else { "does not answer" }.to_owned();
         let what = format!("node {node} through its link");
         let at_ns = self.clock.now_ns();
