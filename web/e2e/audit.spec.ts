@@ -39,6 +39,6 @@ test("a scorecard is on the first screen, and leads to the finding", async ({ pa
   expect(await (await page.request.get(`${scorecard}?markdown=true`)).text()).toMatch(/durability.*broken/i);
   expect(await (await page.request.get(scorecard)).text()).toContain("Broken: durability");
   await durability.getByRole("link").click();
-  await expect(page).toHaveURL(/\/runs\/audit-queue\//);
+  await expect(page).toHaveURL(/\/runs\/audit-/);
   expect(errors).toEqual([]);
 });

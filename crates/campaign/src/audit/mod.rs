@@ -276,7 +276,7 @@ fn outlast_faults(worker: &mut WorkerPlan) {
     if worker.client.send_timeout_ms == usual && !worker.workload.is_transactional() {
         let fault = worker.fault_duration_ms.max(worker.nemesis_interval_ms);
         let was_enough = worker.recovery_limit_ms >= timeouts_ms(worker);
-        worker.client.send_timeout_ms = usual.max(fault.saturating_mul(FAULTS_A_SEND));
+        worker.client.send_timeout_ms = (2 * usual).max(fault.saturating_mul(FAULTS_A_SEND));
         if was_enough {
             worker.recovery_limit_ms = worker.recovery_limit_ms.max(timeouts_ms(worker));
         }

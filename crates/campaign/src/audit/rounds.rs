@@ -119,9 +119,7 @@ fn exploration(audit: &Audit, last: Option<&RunPlan>, rng: &mut impl Rng) -> Opt
         .as_ref()
         .map_or(0, |_| UPGRADE_FAULTS_A_NODE * pace.fault * u64::from(cluster.nodes));
     let length_ms = length_ms.max(least_ms).max(upgrade_ms).max(warm_up_ms + strikes.least_ms());
-    if length_ms + overhead_ms(audit, first) > audit.left_ms()
-        && audit.turns.iter().any(|turn| !turn.is_survey)
-    {
+    if !has_time(audit, &names, length_ms + overhead_ms(audit, first)) {
         return None;
     }
     let after = kept.and(audit.turns.last()).map_or(0, |last| last.after + 1);
@@ -147,6 +145,13 @@ fn exploration(audit: &Audit, last: Option<&RunPlan>, rng: &mut impl Rng) -> Opt
             plan,
         )
     })))
+}
+
+/// Whether a round of these workloads fits. The first always does, and a workload's first turn may overrun the limit by a tenth.
+fn has_time(audit: &Audit, workloads: &[Workload], cost_ms: u64) -> bool {
+    let is_new = workloads.iter().any(|one| turns(audit, *one).next().is_none());
+    let limit_ms = audit.time_limit_ms + if is_new { audit.time_limit_ms / 10 } else { 0 };
+    audit.spent_ms() + cost_ms <= limit_ms || audit.turns.iter().all(|turn| turn.is_survey)
 }
 
 /// Draws the settings of each run, and returns those that have left their defaults.
@@ -363,5 +368,7 @@ fn length_ms(audit: &Audit, base: &RunPlan, pace: Pace) -> u64 {
         usable(audit).filter(|base| turns(audit, base.worker.workload).next().is_none()).count();
     let rounds =
         ((left + usual / 2) / usual.max(1)).max(waiting.div_ceil(width(audit)) as u64).max(1);
-    (left / rounds).saturating_sub(overhead)
+    // A round that waits for transactions to time out takes much longer than usual, which must not cost the last workloads their turn.
+    let reserve = if waiting > width(audit) { overhead / 2 } else { 0 };
+    (left / rounds).saturating_sub(overhead + reserve)
 }

@@ -25,6 +25,8 @@ pub(super) struct Part {
     /// The bugs whose written schedules it follows, and the settings that they need.
     pub(super) written: Vec<String>,
     pub(super) wanted: Values,
+    /// The faults of its requests that these schedules have, and those that promises need.
+    of_schedules: Vec<Strike>,
     of_requests: Vec<Strike>,
 }
 
@@ -61,6 +63,7 @@ impl Strikes {
             workload: *workload,
             written: Vec::new(),
             wanted: Values::new(),
+            of_schedules: Vec::new(),
             of_requests: Vec::new(),
         };
         let mut all =
@@ -125,7 +128,11 @@ impl Strikes {
             .iter()
             .filter(|strike| written.faults.len() > 1 || !known.contains(&(at, **strike)))
         {
-            self.add(at, *strike);
+            if strike.api.is_some() && strike.state == State::Healthy {
+                self.parts[at].of_schedules.push(*strike);
+            } else {
+                self.add(at, *strike);
+            }
         }
         self.parts[at].written.push(written.bug.clone());
         self.parts[at].wanted.extend(written.set.clone());
@@ -159,7 +166,14 @@ impl Strikes {
         self.of_brokers.iter().map(|(_, strike)| strike.cost(self.pace)).sum()
     }
 
-    /// How long the faults of brokers take up to the first kill, which even the shortest round has.
+    /// For how long brokers are spared at first: a written schedule of requests expects them to serve.
+    fn calm_ms(&self) -> u64 {
+        let cost =
+            |part: &Part| part.of_schedules.iter().map(|strike| strike.cost(self.pace)).sum();
+        self.parts.iter().map(cost).max().unwrap_or(0)
+    }
+
+    /// How long the faults take up to the first kill, which even the shortest round has.
     pub(super) fn least_ms(&self) -> u64 {
         let first = self
             .of_brokers
@@ -167,7 +181,9 @@ impl Strikes {
             .position(|(_, one)| one.kills())
             .filter(|at| *at < 2)
             .unwrap_or(0);
-        self.of_brokers.iter().take(first + 1).map(|(_, strike)| strike.cost(self.pace)).sum()
+        let costs =
+            self.of_brokers.iter().take(first + 1).map(|(_, strike)| strike.cost(self.pace));
+        self.calm_ms() + costs.sum::<u64>()
     }
 
     /// Gives each plan its schedule. Returns the strikes that each aims, with the numbers of their last faults.
@@ -185,7 +201,7 @@ impl Strikes {
             faults: Vec::new(),
             strikes: vec![Vec::new(); plans.len()],
         };
-        let mut at_ms = layout.warm_up_ms + rng.random_range(0..200);
+        let mut at_ms = layout.warm_up_ms + self.calm_ms() + rng.random_range(0..200);
         for &(owner, strike) in &self.of_brokers {
             let partition = rng.random_range(0..plans[owner].worker.topic.partitions);
             let faults = strike.faults(at_ms, self.pace, partition, rng.random());
@@ -246,8 +262,14 @@ impl Layout {
             .copied()
             .filter(|_| part.workload != Workload::Share)
             .unwrap_or(SHARE_GAP_MS);
-        // One that meets a dead broker may hit nothing, so those that are needed come twice. The first come before any broker is down.
-        let (mut at_ms, mut needed) = (self.warm_up_ms / 2, first.repeat(2).into_iter());
+        let mut at_ms = self.warm_up_ms;
+        for strike in &part.of_schedules {
+            at_ms = self
+                .add(owner, *strike, strike.faults(at_ms, self.pace, 0, 0))
+                .map_or(at_ms, |end| end + GAP_MS);
+        }
+        // One that meets a dead broker may hit nothing, so those that are needed come twice.
+        let mut needed = first.repeat(2).into_iter();
         while let Some(strike) = needed.next().or_else(|| swarm.of_requests(part.workload, rng)) {
             let Some(end) = self.add(owner, strike, strike.faults(at_ms, self.pace, 0, 0)) else {
                 break;

@@ -202,7 +202,8 @@ pub(super) static VARIABLES: &[Variable] = &[
         .also(&["group.protocol"]),
     run("partitions", &["1", "9"], |plan, value| parse(&mut plan.worker.topic.partitions, value))
         .of(&[Queue, ListOffsets, Txn, Compacted]),
-    run("shape", &["one-by-one", "pipelined"], |plan, value| parse(&mut plan.worker.shape, value)),
+    // If every client pipelines, a slow cluster lets their backlog time out, and librdkafka then writes records twice.
+    run("shape", &["one-by-one"], |plan, value| parse(&mut plan.worker.shape, value)),
     run("burst", &["2", "128"], |plan, value| parse(&mut plan.worker.burst, value))
         .of(&[Queue, ListOffsets]),
     run("record_size", &["300", "3000"], |plan, value| {

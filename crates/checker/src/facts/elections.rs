@@ -7,7 +7,7 @@ use crate::observations::{Effect, Fault, Replicas, Term};
 use perjury_history::{Acks, Claim, FaultDomain, FaultType, KeyId};
 
 /// By how many nanoseconds an election may be seen late, and a deposed leader may hear of it late.
-const DELAY: i64 = 10_000_000_000;
+pub(super) const DELAY: i64 = 10_000_000_000;
 
 /// What a history shows of the elections in some period.
 #[derive(Debug, Clone, Copy)]

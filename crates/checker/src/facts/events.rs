@@ -1,7 +1,7 @@
 //! The events that excuses rest on, and how an example names them.
 
 use super::Context;
-use super::elections::{Election, Reach};
+use super::elections::{DELAY, Election, Reach};
 use super::risks::Rows;
 use crate::observations::{Effect, Fault};
 use crate::words;
@@ -46,7 +46,11 @@ impl Context<'_> {
             Event::Operation(row) => format!("of {}", self.op(row)),
             Event::Fault(row) => of_fault(around.faults.iter().find(|fault| fault.row == row)?),
             Event::Failover(from, to) => {
-                of_fault(around.last_during(time(from)?, time(to)?, |fault| fault.witnessed)?)
+                let (from, to) = (time(from)?.saturating_sub(DELAY), time(to)?);
+                let of_brokers = around.last_during(from, to, Fault::stops_replication);
+                of_fault(
+                    of_brokers.or_else(|| around.last_during(from, to, |fault| fault.witnessed))?,
+                )
             }
             Event::LostStorage => {
                 let takes_data = |fault: &Fault| fault.effect == Effect::TakesData;

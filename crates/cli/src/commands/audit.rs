@@ -76,7 +76,7 @@ fn for_audit(arg: Arg) -> Arg {
             "Upgrade Apache Kafka to this version in every round, one node after the other"
         }
         "send_timeout" => {
-            "How long a send may take; after that its outcome is unknown [default: as long as four faults, and at least 10s]"
+            "How long a send may take; after that its outcome is unknown [default: as long as four faults, and at least 20s]"
         }
         id => {
             let is_decided = DECIDED_BY_AUDIT.contains(&id);

@@ -329,7 +329,13 @@ fn clean(partition: &Partition, image: &Image) -> io::Result<()> {
     if topic.is_compacted() {
         let young_from =
             topic.number(COMPACTION_LAG).filter(|ms| *ms > 0).map(|ms| now_ms().saturating_sub(ms));
-        partition.compact(now_ms().saturating_sub(topic.delete_retention_ms()), young_from)?;
+        // Unlike Apache Kafka, it keeps tombstones for a replica that is away, which would otherwise bring their keys back.
+        let own =
+            usize::try_from(partition.index).ok().and_then(|index| topic.partitions.get(index));
+        let is_whole = own.is_some_and(|own| own.isr.len() == own.replicas.len());
+        let expired =
+            if is_whole { now_ms().saturating_sub(topic.delete_retention_ms()) } else { i64::MIN };
+        partition.compact(expired, young_from)?;
     }
     Ok(())
 }

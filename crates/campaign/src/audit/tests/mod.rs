@@ -233,9 +233,11 @@ fn committed_offsets_are_kept_only_if_their_coordinator_was_killed() {
 fn the_search_does_not_look_at_the_version() {
     let schedules = |version| {
         let settings = format!("cluster = 'kafka'\ncluster_version = '{version}'");
-        Vec::from_iter(
-            played(&settings, 1, &survey(), |_, _| ()).1.into_iter().map(|plan| plan.worker),
-        )
+        Vec::from_iter(played(&settings, 1, &survey(), |_, _| ()).1.into_iter().map(|mut plan| {
+            // Java's client is that of the cluster's release.
+            let is_java = plan.worker.client.library.take().is_some();
+            (plan.worker, is_java)
+        }))
     };
     assert_eq!(schedules("3.6.0"), schedules("4.4.0"));
 }
