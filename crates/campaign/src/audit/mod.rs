@@ -259,8 +259,10 @@ impl AuditPlan {
 
 /// Share groups need Java. They are tried if that or they were asked for, or if Perjury starts Apache Kafka and no other client was.
 fn workloads(settings: &Settings) -> impl Iterator<Item = Workload> {
-    let is_kafka =
-        settings.cluster.as_deref() == Some("kafka") && settings.client_command.is_none();
+    // The survey of an upgrade tells what the newer release serves, and each round begins on the older.
+    let is_kafka = settings.cluster.as_deref() == Some("kafka")
+        && settings.client_command.is_none()
+        && settings.upgrade_to.is_none();
     let has_java = settings
         .client
         .as_deref()

@@ -5,8 +5,9 @@ use super::strike::{ENDING_MS, Pace, State, Strike};
 use super::swarm::Swarm;
 use super::threats::Threat;
 use super::written::{WRITTEN, Written};
+use perjury_history::Maintenance;
 use perjury_run::RunPlan;
-use perjury_worker::plan::{Action, ClientSettings, PlannedFault, Target, Workload};
+use perjury_worker::plan::{Action, ClientSettings, FaultKind, PlannedFault, Target, Workload};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use std::collections::BTreeSet;
@@ -153,7 +154,7 @@ impl Strikes {
                 .iter()
                 .any(|one| matches!(one, Threat::Crash | Threat::Outage))
         };
-        let kill = Strike::plain(perjury_worker::plan::FaultKind::Kill, Target::Leader);
+        let kill = Strike::plain(FaultKind::Kill, Target::Leader);
         if let Some(at) = self.parts.iter().position(needs)
             && swarm.allows(kill)
             && !self.of_brokers.iter().take(2).any(|(_, one)| one.kills())
@@ -315,13 +316,11 @@ impl Layout {
             schedule.push(fault);
         }
         // A run is inconclusive if it lacks a kind of fault that it asks for, and only the first is sure to get its turn.
-        let is_sure = |one: &&PlannedFault| {
-            one.on.is_none() || one.f == perjury_worker::plan::FaultKind::Kill
-        };
+        let is_sure = |one: &&PlannedFault| one.on.is_none() || one.f == FaultKind::Kill;
         let sure = schedule.iter().find(is_sure).map(|one| one.f);
         plan.worker.fault_settings.recover_ms.get_or_insert(2 * (self.pace.fault + self.pace.rest));
         plan.follow(schedule);
-        let upgrade = Action::from(perjury_history::Maintenance::Upgrade);
+        let upgrade = Action::from(Maintenance::Upgrade);
         plan.worker.nemesis.retain(|action| Some(*action) == sure || *action == upgrade);
         plan.round.get_or_insert_default().shared_faults = shared;
     }

@@ -34,11 +34,12 @@ pub(super) enum Scope<'a> {
 type Rule = fn(&Reader<'_>, &Captures<'_>, Scope<'_>) -> Option<bool>;
 
 static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
-    let rules: [(&str, Rule); 20] = [
+    let rules: [(&str, Rule); 21] = [
         (r"(RF|min\.ISR) (#)", setting),
         // Settings, sources and the names of anomalies.
         (r"[\w.]+=-?\w+|\b(?:KIP|KAFKA|PL)-\d+|\bG\d\w*|at least 3 replicas", |_, _, _| Some(true)),
         (r"\b(\d+)\.(\d{3}) s\b", moment),
+        (r" \(event (#)\)", excusing_event),
         (r"\b(?:(\d+) min )?(#(?:\.\d+)?) (µs|ms|s)\b", duration),
         (
             r"(?i)\b(?:(all)(?: (#))? (?:broker|node)s|(?:broker|node)s? (~)) (?:was|were) (killed|paused|restarted|cut off|hit by @)(?: while (?:leading (@)|(leader)))?",
@@ -103,6 +104,12 @@ static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
     ];
     rules.into_iter().map(|(source, rule)| (pattern(source), rule)).collect()
 });
+
+/// The event that excuses a case is a fault or a new leader.
+fn excusing_event(reader: &Reader<'_>, found: &Captures<'_>, _: Scope<'_>) -> Option<bool> {
+    let row = reader.facts.rows.get(usize::try_from(numbers(&found[1])[0]).ok()?)?;
+    Some(row["process"] == "nemesis" || row["f"] == "leader" || row["f"] == "replica")
+}
 
 /// One operation sent this many records to the topic-partition.
 fn batch(reader: &Reader<'_>, found: &Captures<'_>, _: Scope<'_>) -> Option<bool> {
