@@ -21,6 +21,9 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(90);
 /// How many of its last lines are kept to say why it failed.
 const LINES_KEPT: usize = 20;
 
+/// What begins a line for the child that has a release of Apache Kafka instead of runs.
+pub const INSTALL_KAFKA: &str = "install ";
+
 /// Executes one run in a directory that holds its `plan.json`.
 #[async_trait]
 pub trait Executor: Send + Sync + 'static {
@@ -41,6 +44,9 @@ pub trait Executor: Send + Sync + 'static {
         }
         Ok(())
     }
+
+    /// Does what a release of Apache Kafka needs once on a machine. If that fails, the first run that needs it says why.
+    async fn install_kafka(&self, _version: &str, _stop: &CancellationToken) {}
 
     /// Ends whatever the last round has left running.
     async fn rest(&self) {}
@@ -96,6 +102,18 @@ impl ProcessExecutor {
         Ok(Running { child, lifeline, answers, said })
     }
 
+    /// Gives a line to the child that executes rounds, and waits until it is done with it.
+    async fn ask(&self, line: &str, stop: &CancellationToken) -> Result<(), String> {
+        let waiting = self.waiting.lock().take();
+        let mut running = waiting
+            .map_or_else(|| self.start(&["--rounds-from-stdin".as_ref()], Stdio::piped()), Ok)?;
+        let Some(answer) = stop.run_until_cancelled(running.ask(line)).await.flatten() else {
+            return running.end().await;
+        };
+        *self.waiting.lock() = Some(running);
+        if answer.is_empty() { Ok(()) } else { Err(answer) }
+    }
+
     fn admit(&self, dir: &RunDir) -> Result<(), String> {
         let plan = dir.plan().map_err(|e| e.to_string())?.unwrap_or_default();
         let plan: RunPlan = serde_json::from_value(plan)
@@ -123,14 +141,13 @@ impl Executor for ProcessExecutor {
 
     async fn execute_round(&self, dirs: &[RunDir], stop: &CancellationToken) -> Result<(), String> {
         dirs.iter().try_for_each(|dir| self.admit(dir))?;
-        let waiting = self.waiting.lock().take();
-        let mut running = waiting
-            .map_or_else(|| self.start(&["--rounds-from-stdin".as_ref()], Stdio::piped()), Ok)?;
-        let Some(answer) = stop.run_until_cancelled(running.ask(dirs)).await.flatten() else {
-            return running.end().await;
-        };
-        *self.waiting.lock() = Some(running);
-        if answer.is_empty() { Ok(()) } else { Err(answer) }
+        self.ask(&Vec::from_iter(dirs.iter().map(|dir| dir.id().to_string())).join(" "), stop).await
+    }
+
+    async fn install_kafka(&self, version: &str, stop: &CancellationToken) {
+        if let Err(why) = self.ask(&format!("{INSTALL_KAFKA}{version}"), stop).await {
+            tracing::debug!(why, "Apache Kafka is not installed in advance");
+        }
     }
 
     async fn rest(&self) {
@@ -154,10 +171,9 @@ struct Running {
 }
 
 impl Running {
-    /// Names the runs of a round in one line. When they have ended it answers with one, which is empty or says what went wrong.
-    async fn ask(&mut self, dirs: &[RunDir]) -> Option<String> {
-        let ids = Vec::from_iter(dirs.iter().map(|dir| dir.id().to_string()));
-        self.lifeline.as_mut()?.write_all(format!("{}\n", ids.join(" ")).as_bytes()).await.ok()?;
+    /// When it is done with a line it answers with one, which is empty or says what went wrong.
+    async fn ask(&mut self, line: &str) -> Option<String> {
+        self.lifeline.as_mut()?.write_all(format!("{line}\n").as_bytes()).await.ok()?;
         self.answers.as_mut()?.next_line().await.ok()?
     }
 

@@ -248,6 +248,12 @@ impl Queue {
         runs: &[usize],
         stop: &CancellationToken,
     ) -> Result<(), CampaignStoreError> {
+        if let Some(version) = campaign.audit.as_ref().and_then(|audit| audit.kafka_to_install()) {
+            self.executor.install_kafka(version, stop).await;
+            if stop.is_cancelled() {
+                return Ok(());
+            }
+        }
         let began = Instant::now();
         let dirs = self.begin(&mut campaign, runs)?;
         let halt = stop.child_token();

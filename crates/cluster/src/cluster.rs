@@ -9,7 +9,7 @@ use crate::fault::{FaultDomain, FaultKind, FaultSpec};
 use crate::formation::{Formation, FormationError};
 use crate::forming::{just_started, look_at, with_ports};
 use crate::node::NodeId;
-use crate::observer::{Observer, SharedView, bounded_interval};
+use crate::observer::{Alert, Observer, SharedView, bounded_interval};
 use crate::probe::{self, ClusterMetadata, KafkaProbe, MetadataProbe, NewTopic, ProbeError};
 use crate::proxy::Tripwire;
 use crate::targets::Target;
@@ -108,6 +108,7 @@ pub struct Cluster {
     options: ClusterOptions,
     view: SharedView,
     observer: Mutex<Option<Observer>>,
+    pub(crate) alert: Alert,
 }
 
 impl std::fmt::Debug for Cluster {
@@ -125,7 +126,7 @@ impl Cluster {
         if !driver.names_controller() {
             view.with(ClusterView::ignore_controller);
         }
-        Self { driver, options, view, observer: Mutex::default() }
+        Self { driver, options, view, observer: Mutex::default(), alert: Alert::default() }
     }
 
     /// The driver.
@@ -260,8 +261,9 @@ impl Cluster {
             }
             let ready = now.iter().all(|node| node.waiting_for == FormationStep::Ready);
             if ready || last_report.is_none_or(|at: Instant| at.elapsed() >= PROGRESS_INTERVAL) {
-                last_report = Some(Instant::now());
                 let (ms, nodes) = (elapsed_ms(), with_ports(driver, now.clone()));
+                // On a busy machine that takes longer than the interval.
+                last_report = Some(Instant::now());
                 driver
                     .events()
                     .emit(None, Observation::FormationProgress { ms, nodes: nodes.clone() });
@@ -304,6 +306,7 @@ impl Cluster {
             &self.options.probe,
             &self.view,
             self.options.poll_interval,
+            self.alert.clone(),
         );
         *self.observer.lock() = Some(observer);
     }

@@ -28,7 +28,7 @@ impl Cluster {
             let (node, hold) = tripwire.next(trigger, client).await;
             return Fired { node, partition: None, hold: Some(hold) };
         }
-        let mut notes = self.events();
+        let (mut notes, _alert) = (self.events(), self.alert.subscribe());
         let known = self.metadata().partitions.into_iter().filter(|one| one.topic == topic);
         let mut in_sync: BTreeMap<i32, Vec<i32>> =
             known.map(|one| (one.partition, one.isr.iter().map(|node| node.0).collect())).collect();

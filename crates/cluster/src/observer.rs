@@ -12,13 +12,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, sleep_until};
 
 /// A node that lives and does not answer for this long is reported as silent.
 const SILENT_NS: u64 = 1_000_000_000;
 
 /// Quick attempts may lock the account.
 const AFTER_REFUSED_LOGIN: Duration = Duration::from_secs(5);
+
+/// How often nodes are asked while a fault waits for a change in their metadata. At all times it would take much of a broker's processor.
+const ALERT: Duration = Duration::from_millis(30);
+
+/// Nodes are asked more often for as long as this has a receiver.
+pub(crate) type Alert = tokio::sync::watch::Sender<()>;
 
 /// The observer's view of the cluster, shared with the code that injects faults.
 #[derive(Clone, Debug, Default)]
@@ -72,6 +78,7 @@ impl Observer {
         probe: &Arc<dyn MetadataProbe>,
         view: &SharedView,
         interval: Duration,
+        alert: Alert,
     ) -> Self {
         let (nodes, may_grow, known) =
             (driver.nodes(), driver.local_nodes().is_none(), view.clone());
@@ -88,7 +95,7 @@ impl Observer {
                 answered_ns: may_grow.then(|| driver.events().clock().now_ns()),
                 is_up: None,
             };
-            watch.run(interval)
+            watch.run(interval, alert.clone())
         };
         let mut tasks = JoinSet::from_iter(nodes.iter().map(|node| watch(*node)));
         if may_grow {
@@ -128,12 +135,14 @@ struct NodeWatch {
 }
 
 impl NodeWatch {
-    async fn run(mut self, interval: Duration) {
-        let mut ticks = tokio::time::interval(interval);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    async fn run(mut self, interval: Duration, alert: Alert) {
         loop {
-            ticks.tick().await;
+            let asked = Instant::now();
             self.look().await;
+            sleep_until(asked + interval.min(ALERT)).await;
+            while alert.is_closed() && asked.elapsed() < interval {
+                sleep_until((asked + interval).min(Instant::now() + ALERT)).await;
+            }
         }
     }
 

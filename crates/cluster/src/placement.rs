@@ -13,6 +13,34 @@ pub struct NodeCapabilities {
     pub peer_links: bool,
     /// It has a built-in adjustable wall clock. Other nodes need libfaketime.
     pub own_clock: bool,
+    /// It reaches an external store through a link of the proxy.
+    pub has_store: bool,
+    /// It cannot live in a network namespace.
+    pub needs_loopback: bool,
+}
+
+impl NodeCapabilities {
+    /// Those of the embedded cluster's nodes.
+    pub const EMBEDDED: Self =
+        Self { peer_links: true, own_clock: true, has_store: false, needs_loopback: false };
+
+    /// Whether such nodes can meet this fault in any placement.
+    pub(crate) fn allow(self, fault: FaultKind) -> Result<(), String> {
+        let why = match fault.domain() {
+            _ if fault.is_of_store() && self.has_store => return Ok(()),
+            _ if fault.is_of_store() => {
+                "it has no store: name one in a --layout that has the command `run`"
+            }
+            FaultDomain::Network if self.has_store => {
+                "the proxy of its store is out of reach from a network namespace"
+            }
+            FaultDomain::Network if self.needs_loopback => {
+                "its nodes listen only on loopback: put {host} or {address} into the layout's command `run`"
+            }
+            _ => return Ok(()),
+        };
+        Err(why.to_owned())
+    }
 }
 
 /// Where nodes run. By default on the host: one network, one disk, one clock for all.
@@ -36,7 +64,9 @@ impl Placement {
     #[must_use]
     pub fn for_faults(faults: &[FaultKind], root: bool) -> Self {
         let any = |domain: FaultDomain| faults.iter().any(|fault| fault.domain() == domain);
-        let network = any(FaultDomain::Network);
+        let network = faults
+            .iter()
+            .any(|fault| fault.domain() == FaultDomain::Network && !fault.is_of_store());
         let loss = faults.contains(&FaultKind::Loss);
         let namespaces = network && (root || loss);
         Self {
@@ -56,6 +86,7 @@ impl Placement {
         let when = |possible: bool, why: &str| if possible { Ok(()) } else { Err(why.to_owned()) };
         match fault.domain() {
             FaultDomain::Process | FaultDomain::Files => Ok(()),
+            FaultDomain::Network if fault.is_of_store() => Ok(()),
             FaultDomain::Network if fault == FaultKind::Loss => when(
                 self.namespaces,
                 "packet loss needs network namespaces: give --network namespaces, which needs root and nftables",

@@ -29,8 +29,11 @@ pub fn privileges(nodes: NodeCapabilities) -> Vec<(FaultKind, Result<(), String>
 #[must_use]
 pub fn privileges_anywhere(nodes: NodeCapabilities) -> Vec<(FaultKind, Result<(), String>)> {
     let machine = Machine::tried(nodes);
-    let judged = |fault| (fault, machine.allows_nodes(fault, nodes.peer_links));
-    FaultKind::BREAKING.iter().copied().map(judged).collect()
+    let judged = |fault| {
+        (fault, nodes.allow(fault).and_then(|()| machine.allows_nodes(fault, nodes.peer_links)))
+    };
+    let of_store = FaultKind::OF_STORES.iter().filter(|_| nodes.has_store);
+    FaultKind::BREAKING.iter().chain(of_store).copied().map(judged).collect()
 }
 
 /// Whether each fault can be injected into the cluster of this driver, if its nodes are placed for it.

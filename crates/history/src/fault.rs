@@ -90,6 +90,10 @@ pub enum FaultType {
     IsolateLeader,
     /// Requests of one API lose their connection, so that clients retry, and reach the target when the fault is healed.
     LateRequest,
+    /// The targets lose their connections to the store of their layout, and get no new ones.
+    StoreOutage,
+    /// The store of a layout gets the targets' requests, but its responses are held back.
+    StoreStall,
 }
 
 /// The mechanism that a fault needs.
@@ -143,6 +147,9 @@ impl FaultType {
         Self::ClockSkew,
     ];
 
+    /// The kinds that only brokers with an external store can meet.
+    pub const OF_STORES: &[Self] = &[Self::StoreOutage, Self::StoreStall];
+
     /// Composite kinds that only plans use: each applies [`Self::injection`] to nodes that it chooses itself.
     const COMPOSED: [Self; 4] =
         [Self::Noop, Self::KillAll, Self::RollingRestart, Self::IsolateLeader];
@@ -152,6 +159,7 @@ impl FaultType {
         use strum::EnumMessage;
         let faults = Self::BREAKING
             .iter()
+            .chain(Self::OF_STORES)
             .chain(&Self::COMPOSED)
             .map(|one| (one.as_str(), one.get_documentation()));
         let planned = Maintenance::ALL.iter().map(|one| (one.as_str(), one.get_documentation()));
@@ -225,8 +233,16 @@ impl FaultType {
             | Self::Noop
             | Self::KillAll
             | Self::RollingRestart
+            | Self::StoreOutage
+            | Self::StoreStall
             | Self::IsolateLeader => false,
         }
+    }
+
+    /// Whether it is one of [`Self::OF_STORES`].
+    #[must_use]
+    pub fn is_of_store(self) -> bool {
+        Self::OF_STORES.contains(&self)
     }
 
     /// The mechanism that it needs.
@@ -251,6 +267,8 @@ impl FaultType {
             | Self::Ring
             | Self::Loss
             | Self::Bandwidth
+            | Self::StoreOutage
+            | Self::StoreStall
             | Self::IsolateLeader => FaultDomain::Network,
             Self::Delay
             | Self::Reorder
@@ -301,6 +319,8 @@ impl FaultType {
             Self::DiskSlow => "disk-slow",
             Self::DiskError => "disk-error",
             Self::ClockSkew => "clock-skew",
+            Self::StoreOutage => "store-outage",
+            Self::StoreStall => "store-stall",
             Self::Noop => "noop",
             Self::KillAll => "kill-all",
             Self::RollingRestart => "rolling-restart",
@@ -325,7 +345,7 @@ impl std::str::FromStr for FaultType {
             "power-loss" => return Ok(Self::LoseTail),
             _ => {}
         }
-        let all = || Self::BREAKING.iter().copied().chain(Self::COMPOSED);
+        let all = || Self::BREAKING.iter().chain(Self::OF_STORES).copied().chain(Self::COMPOSED);
         all().find(|kind| kind.as_str() == name).ok_or_else(|| {
             let names: Vec<_> = Self::described().map(|(name, _)| name).collect();
             format!("there is no fault {name:?}; the faults are: {}, none", names.join(", "))

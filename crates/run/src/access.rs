@@ -206,6 +206,7 @@ impl RunPlan {
             compose,
             containers,
             own,
+            foreground: _,
             described_as: _,
             nodes: _,
             separate_controller: _,

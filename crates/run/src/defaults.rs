@@ -1,5 +1,6 @@
 //! Defaults that depend on the kind of cluster and on the faults.
 
+use crate::plan::ClusterPlan;
 use perjury_cluster::privileges::namespaces;
 use perjury_cluster::{FaultDomain, Placement};
 use perjury_worker::plan::{Trigger, WorkerPlan};
@@ -20,13 +21,15 @@ pub(crate) struct Timing {
 }
 
 impl Timing {
-    /// The timing of a driver's clusters.
+    /// The timing of a cluster.
     #[must_use]
-    pub(crate) fn of(driver: &str) -> Self {
+    pub(crate) fn of(cluster: &ClusterPlan) -> Self {
         let seconds = Duration::from_secs;
         let last_reads = seconds(60);
-        match driver {
-            "kafka" | "command" | "attach" | "containers" => Timing {
+        // A single process has no failover to wait for.
+        let is_single = cluster.foreground && cluster.nodes == 1;
+        match cluster.driver.as_str() {
+            "kafka" | "command" | "attach" | "containers" if !is_single => Timing {
                 interval: seconds(12),
                 fault: seconds(10),
                 recovery: seconds(60),
@@ -59,9 +62,9 @@ impl Timing {
 /// Nodes of chronik-server have a network each wherever root allows it: some of their ports follow from their numbers,
 /// and would keep a second cluster off the host.
 #[must_use]
-pub(crate) fn placement(driver: &str, plan: &WorkerPlan) -> Placement {
+pub(crate) fn placement(cluster: &ClusterPlan, plan: &WorkerPlan) -> Placement {
     let (kinds, is_tapped) = (plan.fault_kinds(), plan.triggers().any(Trigger::is_on_the_wire));
-    if matches!(driver, "attach" | "command" | "containers") {
+    if cluster.outlives_runs() || cluster.is_found() {
         // Their nodes are cut off where they run.
         return Placement {
             proxy: is_tapped || kinds.iter().any(|kind| kind.domain() == FaultDomain::Frames),
@@ -71,7 +74,7 @@ pub(crate) fn placement(driver: &str, plan: &WorkerPlan) -> Placement {
     // Asking tries it out, so it is asked only where it matters.
     let root = Placement::for_faults(&kinds, true).namespaces && namespaces().is_ok();
     let mut placement = Placement::for_faults(&kinds, root);
-    if driver == "chronik" && !placement.proxy && !placement.namespaces {
+    if cluster.driver == "chronik" && !placement.proxy && !placement.namespaces {
         placement.namespaces = namespaces().is_ok();
     }
     placement.proxy |= is_tapped;

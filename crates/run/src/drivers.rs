@@ -9,6 +9,7 @@ use perjury_cluster::drivers::attach::ExternalDriver;
 use perjury_cluster::drivers::chronik::{Chronik, ChronikOptions, Layout, Profile};
 use perjury_cluster::drivers::command::CommandLayout;
 use perjury_cluster::drivers::containers::Selection;
+use perjury_cluster::drivers::foreground::Foreground;
 use perjury_cluster::drivers::kafka::{self, Kafka, KafkaOptions};
 use perjury_cluster::drivers::tansu::Tansu;
 use perjury_cluster::drivers::testbed::{self, TestbedOptions};
@@ -79,12 +80,42 @@ fn check_compose(plan: &ClusterPlan) -> Result<(), RunError> {
     Err(RunError::Preflight(format!("the compose file {} cannot be used: {why}", file.display())))
 }
 
+/// Takes the size and the kind of a cluster from its layout. One that cannot be read is reported when the plan's files are checked.
+pub(crate) fn adopt_layout(plan: &mut ClusterPlan, asked_nodes: Option<u32>) -> Result<(), String> {
+    let path = plan.layout.as_deref().filter(|path| plan.driver == "command" && path.is_file());
+    let Some(layout) = path.and_then(|path| CommandLayout::read(path).ok()) else { return Ok(()) };
+    let size = u32::try_from(layout.size()).unwrap_or(u32::MAX);
+    plan.foreground = layout.is_foreground();
+    match asked_nodes {
+        Some(asked) if plan.foreground && asked != size => {
+            return Err(format!("nodes: the layout has {size}, not {asked}"));
+        }
+        // Remote nodes count only for the number of replicas, and may be more than one machine can run.
+        None if size > 0 && (plan.foreground || size < plan.nodes) => plan.nodes = size,
+        _ => {}
+    }
+    Ok(())
+}
+
+fn foreground(plan: &ClusterPlan) -> Result<Foreground, DriverError> {
+    Foreground::of(
+        &plan.layout.as_deref().map(CommandLayout::read).transpose()?.unwrap_or_default(),
+    )
+}
+
 fn check_layout(plan: &ClusterPlan) -> Result<(), RunError> {
     // A pipe can be read only once, and a device may never end.
     let is_stream = |path: &&Path| path.exists() && !path.is_file() && !path.is_dir();
     let Some(path) = plan.layout.as_deref().filter(|path| !is_stream(path)) else { return Ok(()) };
     let read = match plan.driver.as_str() {
         "chronik" => Layout::read(path).map(drop),
+        "command" if plan.foreground => foreground(plan).map(drop),
+        _ if CommandLayout::read(path).is_ok_and(|layout| layout.is_foreground()) => {
+            Err(DriverError::Settings(format!(
+                "the layout {} has the command `run`, which starts brokers: give --cluster command",
+                path.display()
+            )))
+        }
         "command" => CommandLayout::read(path).and_then(|layout| layout.addressed()).map(drop),
         "attach" => CommandLayout::read(path).map(drop),
         // These have no use for a layout, but naming one that does not exist is a mistake.
@@ -152,6 +183,10 @@ pub async fn driver(
             let storage = settings.get("storage").cloned();
             let tansu = Tansu { program: program(plan)?, storage };
             Ok(Arc::new(LocalDriver::new(Arc::new(tansu), context)))
+        }
+        "command" if plan.foreground => {
+            let nodes = foreground(plan).map_err(|e| missing(&e))?;
+            Ok(Arc::new(LocalDriver::new(Arc::new(nodes), context)))
         }
         "attach" | "command" | "containers" => {
             check_compose(plan)?;

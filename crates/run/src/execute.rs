@@ -204,7 +204,7 @@ pub(crate) async fn test_cluster(
     mut kept: Option<&mut Option<Living>>,
     means: Means<'_>,
 ) -> Result<Vec<Result<Finished, RunError>>, RunError> {
-    let Means { check_config, stop, console, .. } = means;
+    let Means { stop, console, .. } = means;
     let (began, earlier) = (Instant::now(), kept.as_mut().and_then(|kept| kept.take()));
     let is_formed = earlier.is_some();
     let prepared = tokio::select! {
@@ -221,23 +221,42 @@ pub(crate) async fn test_cluster(
             Err(error) => results.push(Err(begun.give_up(error))),
         }
     }
-    let mut cuts = phases::record(&living, is_formed, &runs, means).await;
+    let cuts = phases::record(&living, is_formed, &runs, means).await;
     console.progress(&Phase::named("ending the run"));
     for run in runs.iter().filter(|run| run.plan.survey) {
         if let Err(error) = crate::survey::take(run.plan, &living.cluster, run.dir).await {
             tracing::warn!(%error, "cannot note what the cluster supports");
         }
     }
-    let (bootstrap, probe) = (living.cluster.driver().bootstrap_servers(), living.probe.clone());
     // The driver of a cluster that was there before follows only the topics that it was made for.
     let is_fit = cuts.iter().all(Option::is_none) && !living.plan.outlives_runs();
-    match kept.filter(|_| is_fit) {
-        Some(kept) => *kept = Some(living),
-        None => living.cluster.shutdown().await,
+    let kept = kept.filter(|_| is_fit);
+    // The nodes of a layout keep their data, so they run until the verdicts say which topics are to be deleted.
+    let ends_last = living.plan.outlives_runs() && !living.plan.is_found();
+    if kept.is_none() && !ends_last {
+        living.cluster.shutdown().await;
     }
+    let judged = judge_all(runs.iter().zip(cuts).collect(), &living, began, means).await;
+    match kept {
+        Some(kept) => *kept = Some(living),
+        None if ends_last => living.cluster.shutdown().await,
+        None => {}
+    }
+    results.extend(judged?);
+    Ok(results)
+}
+
+/// Checks these runs, each with the reason why it was cut short, and deletes the topics that are no evidence.
+async fn judge_all(
+    runs: Vec<(&Run<'_>, Option<Interruption>)>,
+    Living { cluster, probe, .. }: &Living,
+    began: Instant,
+    Means { check_config, console, .. }: Means<'_>,
+) -> Result<Vec<Result<Finished, RunError>>, RunError> {
+    let (bootstrap, mut results) = (cluster.driver().bootstrap_servers(), Vec::new());
     let recorded_ms = began.elapsed().as_millis();
-    for (run, cut) in runs.iter().zip(&mut cuts) {
-        let cut = close_history(&run.recorder, cut.take(), console).await?;
+    for (run, cut) in runs {
+        let cut = close_history(&run.recorder, cut, console).await?;
         let finished =
             finish(run.plan, run.dir.clone(), cut, check_config, recorded_ms, console).await;
         if let Ok(Finished { dir, report, .. }) = &finished {

@@ -53,6 +53,9 @@ pub struct ClusterPlan {
     /// A file that describes the nodes: their commands, or their configuration as it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layout: Option<PathBuf>,
+    /// Whether that layout has the command `run`, so that its nodes are children of this process.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub foreground: bool,
     /// The compose file whose containers are started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compose: Option<PathBuf>,
@@ -101,7 +104,15 @@ impl ClusterPlan {
     /// Whether the cluster was there before the run and stays after it, with all of its topics.
     #[must_use]
     pub fn outlives_runs(&self) -> bool {
-        matches!(self.driver.as_str(), "attach" | "command") || !self.containers.is_empty()
+        self.driver == "attach"
+            || (self.driver == "command" && !self.foreground)
+            || !self.containers.is_empty()
+    }
+
+    /// Whether it is the embedded cluster or the Apache Kafka that Perjury starts, whose features need no survey.
+    #[must_use]
+    pub fn is_known(&self) -> bool {
+        matches!(self.driver.as_str(), "kafka" | "testbed")
     }
 
     /// Whether a run may ask for other leaders and replicas. The embedded cluster does not serve that.
@@ -415,8 +426,7 @@ impl RunPlan {
     /// Replaces its faults, and places the nodes as those need it too.
     pub fn follow(&mut self, schedule: Vec<PlannedFault>) {
         self.worker.follow(schedule);
-        let (needed, given) =
-            (placement(&self.cluster.driver, &self.worker), self.cluster.placement);
+        let (needed, given) = (placement(&self.cluster, &self.worker), self.cluster.placement);
         self.cluster.placement = Placement {
             namespaces: given.namespaces || needed.namespaces,
             proxy: given.proxy || needed.proxy,

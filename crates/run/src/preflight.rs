@@ -18,9 +18,7 @@ use std::time::Duration;
 /// By how many milliseconds a time limit is raised to see whether it would do, and how often.
 const LONGER: (u64, u32) = (5_000, 200);
 
-/// How often nodes are asked for metadata when a fault waits for a change in it.
-const ALERT: Duration = Duration::from_millis(30);
-/// The same in somebody's cluster if no election has to be timed.
+/// How often the nodes of somebody's cluster are asked for metadata if no election has to be timed.
 const AT_EASE: Duration = Duration::from_millis(500);
 
 /// Files, pipes and sockets that a run has open besides those of its clients; of each client; and of each for every broker.
@@ -46,13 +44,10 @@ pub(crate) async fn prepare(
     }
     // Later rounds may wait for any event.
     let has_more = first.round.is_some() && !first.cluster.outlives_runs();
-    let triggers = || plans.iter().flat_map(|plan| plan.worker.triggers());
-    if triggers().any(Trigger::is_on_the_wire) || (has_more && first.cluster.placement.proxy) {
+    let mut triggers = plans.iter().flat_map(|plan| plan.worker.triggers());
+    if triggers.any(Trigger::is_on_the_wire) || (has_more && first.cluster.placement.proxy) {
         options.tripwire = Some(Arc::default());
         context.tripwire.clone_from(&options.tripwire);
-    }
-    if has_more || !triggers().all(Trigger::is_on_the_wire) {
-        options.poll_interval = ALERT;
     }
     drivers::fetch(&first.cluster, console).await?;
     Ok((drivers::driver(&first.cluster, &first.worker.client, this, context).await?, options))

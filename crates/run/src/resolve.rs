@@ -54,7 +54,7 @@ impl Settings {
         let (mut plan, settings) = self.settled(name, seed, asked)?;
         // A scenario may have chosen other faults, and they say where nodes live.
         if !settings.plan.as_ref().is_some_and(Overrides::has_placement) {
-            plan.cluster.placement = settings.placement(&plan.cluster.driver, &plan.worker);
+            plan.cluster.placement = settings.placement(&plan.cluster, &plan.worker);
         }
         plan.cluster.validate()?;
         plan.validate_triggers()?;
@@ -135,7 +135,8 @@ impl Settings {
         let time_limit = self
             .time_limit
             .map_or(seconds(if self.upgrade_to.is_some() { 90 } else { 30 }), |span| span.0);
-        let (mut cluster, timing) = (self.cluster(driver)?, Timing::of(driver).over(time_limit));
+        let mut cluster = self.cluster(driver)?;
+        let timing = Timing::of(&cluster).over(time_limit);
         let workload = self.workload.unwrap_or(Workload::Queue);
         let mut gathered = self.gathered()?;
         match gathered.bootstrap.take() {
@@ -242,6 +243,7 @@ impl Settings {
         plan.profile.clone_from(&self.profile);
         plan.bootstrap.clone_from(&self.bootstrap_server);
         plan.layout.clone_from(&self.layout);
+        crate::drivers::adopt_layout(&mut plan, self.nodes)?;
         plan.compose.clone_from(&self.compose);
         plan.containers = self.containers.clone().unwrap_or_default();
         plan.own = self.i_own_this_cluster == Some(true);
@@ -251,8 +253,8 @@ impl Settings {
         if let Some(limit) = self.formation_time_limit {
             plan.formation_limit_ms = limit.millis();
         }
-        // A compose file may bring ACLs that demand a prefix, or data with the topics of earlier runs.
-        if plan.outlives_runs() || plan.compose.is_some() {
+        // A compose file may bring ACLs that demand a prefix, or data with the topics of earlier runs. So may a layout's store.
+        if plan.outlives_runs() || plan.compose.is_some() || plan.foreground {
             plan.topic_prefix =
                 Some(self.topic_prefix.clone().unwrap_or_else(|| "perjury".to_owned()));
         }
@@ -405,8 +407,8 @@ impl Settings {
     }
 
     /// Where the nodes have to live for these faults, and where they are asked to.
-    fn placement(&self, driver: &str, worker: &WorkerPlan) -> Placement {
-        let mut place = placement(driver, worker);
+    fn placement(&self, cluster: &ClusterPlan, worker: &WorkerPlan) -> Placement {
+        let mut place = placement(cluster, worker);
         match self.network.unwrap_or(Network::Auto) {
             Network::Auto => {}
             Network::Host => (place.namespaces, place.proxy) = (false, false),

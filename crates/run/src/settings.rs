@@ -62,7 +62,7 @@ pub struct Settings {
     /// Upgrade Apache Kafka to this version during the run, one node after the other, among the other faults.
     #[arg(long, value_name = "VERSION", help_heading = CLUSTER)]
     pub upgrade_to: Option<String>,
-    /// Number of nodes [default: 3; 1 for tansu].
+    /// Number of nodes [default: 3; 1 for tansu; those of a layout].
     #[arg(long, help_heading = CLUSTER)]
     pub nodes: Option<u32>,
     /// Give Apache Kafka a controller of its own, which no fault hits. It then elects leaders while most brokers are down.
@@ -101,7 +101,7 @@ pub struct Settings {
     pub command_config: Option<PathBuf>,
     /// TOML file that describes the nodes.
     ///
-    /// For --cluster command: how to start, stop and break each node. For --cluster chronik: each node's arguments
+    /// For --cluster command: the command that runs each node, or those that start, stop and break it. For --cluster chronik: each node's arguments
     /// and variables.
     #[arg(long, value_name = "FILE", help_heading = CLUSTER)]
     pub layout: Option<PathBuf>,

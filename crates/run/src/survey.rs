@@ -29,6 +29,9 @@ pub struct Survey {
     /// Whether it serves the consumer protocol of KIP-848.
     #[serde(default)]
     pub has_consumer_protocol: bool,
+    /// Whether it gives producers no ids, so that they cannot be idempotent.
+    #[serde(default)]
+    pub lacks_idempotence: bool,
 }
 
 impl Survey {
@@ -73,6 +76,7 @@ pub(crate) async fn take(
         unsupported: unsupported.collect(),
         possible,
         has_consumer_protocol: lacking(needs(Workload::Group, false)).is_none(),
+        lacks_idempotence: lacking(&[(22, "InitProducerId")]).is_some(),
     };
     write_json(&dir.path().join(FILE), &survey)
 }
@@ -85,6 +89,7 @@ fn needs(workload: Workload, is_classic: bool) -> Apis {
             &[(22, "InitProducerId"), (24, "AddPartitionsToTxn"), (26, "EndTxn")]
         }
         Workload::ExactlyOnce => &[
+            (22, "InitProducerId"),
             (24, "AddPartitionsToTxn"),
             (25, "AddOffsetsToTxn"),
             (26, "EndTxn"),

@@ -18,6 +18,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+/// A broker that takes longer than this to start is short of processors, and one that takes much longer is short of something else.
+const QUICK_START: Duration = Duration::from_millis(800);
+const THROTTLE_MAX: Duration = Duration::from_secs(15);
+
 /// Faults that wait for each other.
 #[derive(Debug)]
 pub struct Sequence<'a> {
@@ -124,6 +128,28 @@ impl Nemesis<'_> {
         }
         // This comes last, or the second of two faults that overlap would wait for the recovery from the first.
         tokio::time::sleep_until(time).await;
+        if !needs_all_nodes && !self.outlasts_clients(fault) {
+            // Throttled clients may send no request that it could hit.
+            self.shared.time.unthrottled().await;
+        }
+    }
+
+    /// Throttles the workloads of a round while a broker starts on their machine. On two cores they would triple the time that a JVM
+    /// needs, and the next fault waits for it.
+    async fn making_way<T>(&self, starts: bool, work: impl Future<Output = T>) -> T {
+        let is_wanted =
+            starts && self.sequence.hit.len() > 1 && self.cluster.driver().local_nodes().is_some();
+        let throttling = async {
+            tokio::time::sleep(QUICK_START).await;
+            let throttles = Vec::from_iter(self.sequence.hit.iter().map(|one| one.time.throttle()));
+            tokio::time::sleep(THROTTLE_MAX).await;
+            drop(throttles);
+            std::future::pending().await
+        };
+        tokio::select! {
+            done = work => done,
+            never = throttling, if is_wanted => never,
+        }
     }
 
     fn recovery_limit(&self) -> Option<Duration> {
@@ -366,7 +392,7 @@ impl Nemesis<'_> {
             }
             outcome
         } else {
-            cluster.apply(spec, asked).await
+            self.making_way(spec.kind == FaultKind::Restart, cluster.apply(spec, asked)).await
         };
         // Half of a change of the network may have been made: all of it is healed.
         let always = spec.kind.domain() == FaultDomain::Network;
@@ -397,8 +423,15 @@ impl Nemesis<'_> {
             return self.record(witnessed(healed, &Outcomes::new()));
         };
         let free = self.let_go(fault.fault, spec.kind, hit);
-        let outcome =
-            if free.is_empty() { Outcomes::new() } else { self.cluster.heal(&spec, &free).await };
+        let outcome = if free.is_empty() {
+            Outcomes::new()
+        } else {
+            self.making_way(
+                spec.kind.takes_down() && spec.kind != FaultKind::Pause,
+                self.cluster.heal(&spec, &free),
+            )
+            .await
+        };
         let mut healed = witnessed(healed, &outcome);
         if free.len() < hit.len() {
             let held = hit.iter().filter(|node| !free.contains(node));
@@ -427,7 +460,9 @@ pub(crate) fn is_of_api(kind: FaultKind) -> bool {
 /// network and faults of single frames are kept apart by the cluster.
 fn is_one_state(kind: FaultKind) -> bool {
     match kind.domain() {
-        FaultDomain::Network => matches!(kind, FaultKind::Loss | FaultKind::Bandwidth),
+        FaultDomain::Network => {
+            matches!(kind, FaultKind::Loss | FaultKind::Bandwidth) || kind.is_of_store()
+        }
         FaultDomain::Frames => matches!(kind, FaultKind::Delay | FaultKind::Reorder),
         FaultDomain::Process | FaultDomain::Files | FaultDomain::Disk | FaultDomain::Clock => true,
     }

@@ -9,7 +9,7 @@ use crate::plan::Workload;
 use crate::session::Shared;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::Barrier;
+use tokio::sync::{Barrier, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -18,6 +18,9 @@ pub const WARM_UP_LIMIT: Duration = Duration::from_secs(15);
 /// The interval at which readiness is polled.
 const LOOK: Duration = Duration::from_millis(20);
 
+/// How long a thread waits before each operation while the clients are throttled. Members of a group must still poll in time.
+const THROTTLED_GAP: Duration = Duration::from_millis(1_500);
+
 /// When the main phase began, and when it is over.
 #[derive(Debug)]
 pub struct PhaseClock {
@@ -25,6 +28,8 @@ pub struct PhaseClock {
     began: OnceLock<Instant>,
     begins: CancellationToken,
     start_line: Option<Arc<StartLine>>,
+    /// The clients are throttled for as long as this has a receiver.
+    throttle: watch::Sender<()>,
 }
 
 /// Where the workloads that run side by side wait for each other, so that they also end together.
@@ -59,6 +64,7 @@ impl PhaseClock {
             began: OnceLock::new(),
             begins: CancellationToken::new(),
             start_line: None,
+            throttle: watch::Sender::default(),
         }
     }
 
@@ -83,6 +89,16 @@ impl PhaseClock {
     #[must_use]
     pub fn elapsed(&self) -> Duration {
         self.began.get().map_or(Duration::ZERO, Instant::elapsed)
+    }
+
+    /// Slows the clients down until the result is dropped.
+    pub(crate) fn throttle(&self) -> watch::Receiver<()> {
+        self.throttle.subscribe()
+    }
+
+    /// Waits until nothing slows the clients down.
+    pub(crate) async fn unthrottled(&self) {
+        self.throttle.closed().await;
     }
 
     fn is_over_at(&self, moment: Instant) -> bool {
@@ -125,6 +141,11 @@ impl Pacer {
     /// Waits for the next operation's time. Nothing is left to do once that is past the end of the main phase or the
     /// thread is to stop.
     pub(crate) async fn is_due(&mut self, shared: &Shared, gap: Duration) -> bool {
+        if !shared.time.throttle.is_closed() {
+            self.stop
+                .run_until_cancelled(tokio::time::timeout(THROTTLED_GAP, shared.time.unthrottled()))
+                .await;
+        }
         // A thread that was held up does not make up for it in a burst.
         self.due = (self.due + gap).max(Instant::now());
         if shared.time.is_over_at(self.due) || self.stop.is_cancelled() {
@@ -179,6 +200,20 @@ mod tests {
         assert!(left > Duration::from_secs(29));
         assert!(turn.is_due(&shared, left - Duration::from_millis(1)).await);
         assert!(!turn.is_due(&shared, Duration::from_millis(2)).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn throttled_threads_go_on_slowly_and_speed_up_at_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let (shared, mut turn) = (shared(dir.path()), Pacer::new(0, CancellationToken::new()));
+        let (throttle, began) = (shared.time.throttle(), Instant::now());
+        assert!(turn.is_due(&shared, Duration::ZERO).await);
+        assert_eq!(began.elapsed(), THROTTLED_GAP);
+        tokio::join!(turn.is_due(&shared, Duration::ZERO), async {
+            tokio::time::sleep(LOOK).await;
+            drop(throttle);
+        });
+        assert_eq!(began.elapsed(), THROTTLED_GAP + LOOK);
     }
 
     #[tokio::test(start_paused = true)]

@@ -298,6 +298,12 @@ impl Audit {
         self.outcomes().map(|(_, outcome)| outcome.took_ms).sum()
     }
 
+    /// The release of Apache Kafka that has to be installed before its time begins to count.
+    pub(crate) fn kafka_to_install(&self) -> Option<&str> {
+        let cluster = &self.bases.first().filter(|_| self.spent_ms() == 0)?.cluster;
+        perjury_run::kafka_to_install(cluster)
+    }
+
     fn left_ms(&self) -> u64 {
         self.time_limit_ms.saturating_sub(self.spent_ms())
     }
@@ -391,7 +397,6 @@ impl Audit {
         let during = before_ms..before_ms + took_ms.unwrap_or(0);
         let mut seen = runs.first().map(|(dir, _)| behaviour::of_logs(dir)).unwrap_or_default();
         for (at, (turn, (dir, problem))) in self.turns[open].iter_mut().zip(runs).enumerate() {
-            self.survey = self.survey.take().or_else(|| Survey::of(dir));
             let history = outcome::history_of(dir);
             seen.extend(history.iter().flat_map(behaviour::of_errors));
             let outcome = Outcome::of(turn, (dir, history.as_ref()), *problem, during.end);
@@ -401,8 +406,21 @@ impl Audit {
                 ..outcome
             });
         }
+        if let Some(survey) =
+            runs.iter().filter(|_| self.survey.is_none()).find_map(|(dir, _)| Survey::of(dir))
+        {
+            self.adopt(survey);
+        }
         let step_ms = self.step_ms();
         self.behaviour.add(seen, during, step_ms);
+    }
+
+    /// Fits the clients of all later runs to what the cluster serves.
+    fn adopt(&mut self, survey: Survey) {
+        if survey.lacks_idempotence {
+            self.bases.iter_mut().for_each(settings::forgo_idempotence);
+        }
+        self.survey = Some(survey);
     }
 
     /// The runs of its next round; none when it is over. `earlier` has the plans of all runs so far.

@@ -105,7 +105,10 @@ impl Outcome {
                 .rules
                 .iter()
                 .find(|rule| rule.anomaly == promise.deciding_anomaly())?;
-            (tries(turn.workload, promise) && rule.judgement != Judgement::Violation)
+            // A survey asks less of the cluster than the runs after it.
+            (!turn.is_survey
+                && tries(turn.workload, promise)
+                && rule.judgement != Judgement::Violation)
                 .then(|| (promise, rule.rule.clone()))
         };
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
@@ -132,7 +135,7 @@ impl Outcome {
             unexercised: unexercised(history, &report),
             unpromised: Promise::ALL.into_iter().filter_map(rule_of).collect(),
             lost: fates.lost,
-            duplicated: fates.duplicated,
+            duplicated: if turn.is_survey { 0 } else { fates.duplicated },
             removed: fates.removed,
         }
     }

@@ -35,8 +35,7 @@ pub(super) fn next(audit: &Audit, earlier: &[RunPlan]) -> Option<Round> {
     let number = audit.turns.last().map_or(0, |last| last.round.map_or(0, |number| number + 1));
     let mut rng = ChaCha8Rng::seed_from_u64(audit.seed);
     rng.set_stream(number.into());
-    let is_foreign = first.cluster.outlives_runs() || first.cluster.is_found();
-    let mut round = if audit.turns.is_empty() && is_foreign {
+    let mut round = if audit.turns.is_empty() && !first.cluster.is_known() {
         survey(first)
     } else {
         repetition(audit, earlier).or_else(|| exploration(audit, earlier.last(), &mut rng))?
@@ -53,6 +52,7 @@ pub(super) fn next(audit: &Audit, earlier: &[RunPlan]) -> Option<Round> {
 /// A short run without faults, which finds out what somebody else's cluster serves and which faults it allows.
 fn survey(base: &RunPlan) -> Round {
     let mut plan = RunPlan { round: Some(InRound::default()), ..base.clone() };
+    settings::forgo_idempotence(&mut plan);
     plan.worker.time_limit_ms = warm_up_and_least_ms(&[plan.worker.workload]).1;
     vec![(Turn { is_survey: true, ends_cluster: true, ..Turn::of(&plan) }, plan)]
 }

@@ -417,9 +417,13 @@ fn subject(audit: &Audit) -> (String, String) {
     let (cluster, client) = (&base.cluster, &base.worker.client);
     let name =
         cluster.described_as.as_ref().or(cluster.bootstrap.as_ref()).unwrap_or(&cluster.driver);
-    let surveyed =
-        audit.survey.as_ref().map(|survey| &survey.version).filter(|_| !cluster.is_found());
-    let mut words = vec![name.clone()];
+    let surveyed = audit
+        .survey
+        .as_ref()
+        .map(|survey| &survey.version)
+        .filter(|version| !cluster.is_found() && *version != "unknown");
+    // A layout's name stands where others have their version.
+    let mut words = Vec::from_iter((name != "command" || surveyed.is_none()).then(|| name.clone()));
     words.extend(cluster.version.as_ref().or(surveyed).cloned());
     words.extend(cluster.upgrade_to.iter().map(|version| format!("to {version}")));
     let nodes = audit
@@ -549,6 +553,14 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
         (Standing::Broken, Some(broken_by(audit, promise, breach)))
     } else if let Some(other) = undermined_by(audit, promise) {
         (Standing::NotTested, Some(format!("It rests on {}, which was broken.", other.name())))
+    } else if promise == Promise::NoDuplicates
+        && audit.survey.as_ref().is_some_and(|survey| survey.lacks_idempotence)
+    {
+        let copies = counted(harm.0, "record was", "records were");
+        (
+            Standing::NotSupported,
+            Some(format!("The cluster does not serve InitProducerId. {copies} duplicated.")),
+        )
     } else if harm.0 > 0 {
         let rule =
             rule.map_or("No rule of this configuration forbids these cases.", String::as_str);

@@ -17,6 +17,12 @@ pub(super) const DEFAULT: &str = "default";
 /// Each variable leaves its default in one of this many runs.
 const ONE_IN: u32 = 4;
 
+/// With a single run's eager values, the idle fetches and reconnections of three workloads keep three JVMs busy on two cores.
+const BESIDE_OTHERS: [&[(&str, &str)]; 2] = [
+    &[("fetch.wait.max.ms", "250")],
+    &[("reconnect.backoff.ms", "100"), ("reconnect.backoff.max.ms", "500")],
+];
+
 impl Variable {
     pub(super) fn is_of_brokers(&self) -> bool {
         matches!(self.place, Place::Broker)
@@ -27,7 +33,7 @@ impl Variable {
         let (driver, worker) = (plan.cluster.driver.as_str(), &plan.worker);
         let is_served = match self.on {
             On::Any => true,
-            On::Known => matches!(driver, "kafka" | "testbed"),
+            On::Known => plan.cluster.is_known(),
             On::Kafka => driver == "kafka",
             On::ConsumerProtocol => {
                 audit.survey.as_ref().is_some_and(|survey| survey.has_consumer_protocol)
@@ -96,9 +102,16 @@ fn has_failed(audit: &Audit, name: &str, value: &str) -> bool {
     !runs.is_empty() && is_useless
 }
 
+/// Lets producers do without ids, unless the user or the workload demands them.
+pub(super) fn forgo_idempotence(plan: &mut RunPlan) {
+    if !plan.sources.contains_key("idempotence") && !plan.worker.workload.is_transactional() {
+        plan.worker.client.idempotence = false;
+    }
+}
+
 /// Gives a plan its share of the load of so many workloads, and transactions where they are optional.
 pub(super) fn adapt(audit: &Audit, plan: &mut RunPlan, workloads: u32) {
-    let is_known = matches!(plan.cluster.driver.as_str(), "kafka" | "testbed");
+    let is_known = plan.cluster.is_known();
     let worker = &mut plan.worker;
     if !audit.is_given("rate") {
         // The load on somebody's running cluster is theirs to raise.
@@ -106,6 +119,14 @@ pub(super) fn adapt(audit: &Audit, plan: &mut RunPlan, workloads: u32) {
     }
     if workloads > 1 && !audit.is_given("concurrency") {
         worker.concurrency = worker.concurrency.div_ceil(2).max(6).min(worker.concurrency);
+    }
+    let properties = worker.client.properties.expose_mut();
+    for related in
+        BESIDE_OTHERS.into_iter().filter(|_| workloads > 1 && plan.cluster.driver == "kafka")
+    {
+        if !related.iter().any(|(name, _)| properties.contains_key(*name)) {
+            properties.extend(related.iter().map(|&(name, value)| (name.into(), value.into())));
+        }
     }
     if worker.workload == Workload::Compacted
         && worker.client.idempotence

@@ -140,6 +140,7 @@ impl Swarm<'_> {
             (_, None) => vec![Leader, Leader, Follower, All, Random, Controller, Controller],
         };
         all.retain(|target| match target {
+            All if action.injection().is_some_and(FaultKind::is_of_store) => true,
             All | Target::Followers => action == FaultKind::Kill || action == FaultKind::Pause,
             Follower => self.has_followers,
             Controller => self.has_controllers && self.has_followers,

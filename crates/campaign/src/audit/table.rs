@@ -41,6 +41,7 @@ pub(super) fn odds(action: Action) -> Option<Odds> {
     let (on_percent, weight) = match action {
         Action::Fault(Kill) => (85, 16),
         Action::Fault(Pause | Partition) => (60, 8),
+        Action::Fault(kind) if kind.is_of_store() => (60, 8),
         Action::Fault(LoseTail) => (100, 4),
         Action::Maintenance(Maintenance::Reassign | Maintenance::TransferLeadership) => (40, 6),
         Action::Fault(BitFlip | DiskError | ForgeResponse | CutFetch) | Action::Maintenance(_) => {

@@ -178,6 +178,13 @@ pub(super) fn execute(request: Request<'_>, quiet: bool) -> Result<Campaign> {
         .map_err(|e| usage(e.to_string()))?;
     if !quiet {
         output::to_stderr(&format!("audit   {}\nseed    {seed}", created.id));
+        if let Some(version) =
+            runs.first().and_then(|run| perjury_run::kafka_to_install(&run.plan.cluster))
+        {
+            output::to_stderr(&format!(
+                "note    installing Apache Kafka {version} first, once: that takes about a minute"
+            ));
+        }
     }
     campaign::wait(&campaigns, &created.id, (clusters, agreed), quiet)?;
     let ended = campaigns.load(&created.id)?;

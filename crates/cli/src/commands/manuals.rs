@@ -43,6 +43,7 @@ fn with_values(arg: Arg) -> Arg {
     let faults = || {
         FaultKind::BREAKING
             .iter()
+            .chain(FaultKind::OF_STORES)
             .copied()
             .chain(composed)
             .map(FaultKind::as_str)

@@ -34,10 +34,13 @@ pub(super) fn serve(folder: &Path, quiet: bool) -> Result<ExitCode> {
                 line = lines.recv() => line,
             };
             let Some(line) = line else { break };
-            let problem = execute(&mut rounds, &store, &line)
-                .await
-                .err()
-                .map(|error| format!("{error:#}").replace('\n', "; "));
+            let done = match line.strip_prefix(perjury_campaign::INSTALL_KAFKA) {
+                Some(version) => perjury_run::install_kafka(version, &this, &stop, &console)
+                    .await
+                    .map_err(Into::into),
+                None => execute(&mut rounds, &store, &line).await,
+            };
+            let problem = done.err().map(|error| format!("{error:#}").replace('\n', "; "));
             if stop.is_asked()
                 || writeln!(std::io::stdout(), "{}", problem.unwrap_or_default()).is_err()
             {

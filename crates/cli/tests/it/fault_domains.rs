@@ -83,7 +83,7 @@ const AT_A_TIME: usize = 5;
 #[ignore = "ten runs, and the suite has faults that do nothing: cargo xtask slow"]
 fn with_every_nemesis_replaced_by_a_no_op_ten_of_ten_runs_are_unknown() {
     let _turn = alone();
-    let embedded = NodeCapabilities { peer_links: true, own_clock: true };
+    let embedded = NodeCapabilities::EMBEDDED;
     let all = privileges::privileges(embedded).into_iter();
     let possible: Vec<_> = all.filter(|(_, can)| can.is_ok()).collect();
     // Every kind that can be injected here is in one of the runs.

@@ -228,7 +228,7 @@ fn possible() -> Vec<FaultKind> {
             None
         }
     };
-    let embedded = NodeCapabilities { peer_links: true, own_clock: true };
+    let embedded = NodeCapabilities::EMBEDDED;
     let possible = privileges::privileges_anywhere(embedded).into_iter().filter_map(can).collect();
     if !impossible.is_empty() {
         left_out(&impossible.join("; "));

@@ -22,6 +22,7 @@ mod first_mistakes;
 mod gitea;
 mod input;
 mod kafka;
+mod layouts;
 mod leftovers;
 mod limits;
 mod login;

@@ -42,7 +42,10 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// The driver of a cluster whose processes are not children of this one.
 pub struct ExternalDriver {
     name: &'static str,
+    version: String,
     nodes: Vec<ExternalNode>,
+    /// Whether each node was down when it was first to be started.
+    was_down: Mutex<BTreeMap<NodeId, bool>>,
     own: bool,
     /// The clients' configuration, without secrets.
     described: Value,
@@ -71,7 +74,9 @@ impl ExternalDriver {
         let (captures, proxy) = (nodes.iter().map(capture).collect(), context.proxy());
         Self {
             name,
+            version: "unknown".to_owned(),
             nodes,
+            was_down: Mutex::default(),
             own,
             described: json!({}),
             context,
@@ -156,7 +161,10 @@ impl ExternalDriver {
     /// # Errors
     /// [`DriverError::Settings`] when the layout has no usable nodes.
     pub fn with_commands(layout: &CommandLayout, context: RunContext) -> Result<Self, DriverError> {
-        Ok(Self::new("command", layout.addressed()?, true, context))
+        Ok(Self {
+            version: layout.name().to_owned(),
+            ..Self::new("command", layout.addressed()?, true, context)
+        })
     }
 
     fn node(&self, node: NodeId) -> Result<&ExternalNode, DriverError> {
@@ -173,7 +181,10 @@ impl ExternalDriver {
     }
 
     async fn inject(&self, fault: FaultKind, node: &ExternalNode) -> Result<(), DriverError> {
-        if fault == FaultKind::Start && self.containers.is_none() && node.commands.only_watch() {
+        if fault == FaultKind::Start
+            && self.containers.is_none()
+            && node.commands.has_only(Action::Logs)
+        {
             return Err(DriverError::NotRunning(node.id));
         }
         let action = self
@@ -195,6 +206,19 @@ impl ExternalDriver {
         let command =
             node.commands.get(action).map_err(|why| DriverError::Unsupported { fault, why })?;
         command::run(command, node).await.map(drop).map_err(DriverError::Settings)
+    }
+
+    /// Stops a node that was started here, and waits until the next run can start it.
+    async fn end(&self, node: &ExternalNode) {
+        let ended =
+            match node.commands.get(Action::Stop).or_else(|_| node.commands.get(Action::Kill)) {
+                Ok(text) => command::run(text, node).await,
+                Err(_) => Err("the layout has neither `stop` nor `kill`".to_owned()),
+            };
+        match ended {
+            Ok(_) => drop(self.wait_for(&node.address, false).await),
+            Err(why) => tracing::warn!("node {} may still be running: {why}", node.id),
+        }
     }
 
     /// Marks the beginning of a node's life, from which diagrams tell when it was away.
@@ -361,7 +385,7 @@ impl Driver for ExternalDriver {
     }
 
     fn version(&self) -> String {
-        self.containers.as_ref().and_then(|all| all.version()).unwrap_or("unknown").to_owned()
+        self.containers.as_ref().and_then(|all| all.version()).unwrap_or(&self.version).to_owned()
     }
 
     fn nodes(&self) -> Vec<NodeId> {
@@ -447,7 +471,13 @@ impl Driver for ExternalDriver {
     async fn control(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError> {
         let address = self.node(node)?.address.clone();
         let mut witness = FaultWitness::new(fault, node, self.now());
-        let (_, before) = self.port(&address).await;
+        let (port, before) = self.port(&address).await;
+        if self.name == "command" {
+            self.was_down
+                .lock()
+                .entry(node)
+                .or_insert(fault == FaultKind::Start && port == PortState::Refused);
+        }
         if fault == FaultKind::Start && before {
             self.runs(node);
             witness.why = format!("{address} answered before anything was done");
@@ -517,8 +547,11 @@ impl Driver for ExternalDriver {
         all
     }
 
-    /// Leaves a cluster that was there before.
+    /// Leaves the nodes that were there before.
     async fn shutdown(&self) {
+        let was_down = std::mem::take(&mut *self.was_down.lock());
+        let started = self.nodes.iter().filter(|node| was_down.get(&node.id) == Some(&true));
+        futures::future::join_all(started.map(|node| self.end(node))).await;
         let mut followers = std::mem::take(&mut *self.followers.lock());
         followers.shutdown().await;
         if let Some(containers) = self.containers.clone() {

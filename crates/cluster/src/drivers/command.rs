@@ -41,6 +41,8 @@ const LOGS_AGAIN: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Action {
+    /// Runs the node in the foreground, in place of all other commands.
+    Run,
     Start,
     /// Stops the node gracefully.
     Stop,
@@ -100,9 +102,9 @@ impl Commands {
         )
     }
 
-    /// Whether none of them acts on the node.
-    pub(super) fn only_watch(&self) -> bool {
-        self.0.keys().all(|action| *action == Action::Logs)
+    /// Whether there is no command for any other action.
+    pub(super) fn has_only(&self, action: Action) -> bool {
+        self.0.keys().all(|own| *own == action)
     }
 }
 
@@ -129,6 +131,8 @@ struct NodeEntry {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
+    name: Option<String>,
+    store: Option<String>,
     #[serde(default)]
     commands: Commands,
     #[serde(default, rename = "node")]
@@ -138,9 +142,15 @@ struct File {
 /// Commands for the nodes of a cluster, as a layout file gives them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommandLayout {
+    name: Option<String>,
+    /// `host:port` of the nodes' external store.
+    pub(super) store: Option<String>,
     general: Commands,
-    nodes: BTreeMap<NodeId, (Option<String>, Commands)>,
+    nodes: Nodes,
 }
+
+/// The address and the commands of each node.
+type Nodes = BTreeMap<NodeId, (Option<String>, Commands)>;
 
 impl CommandLayout {
     /// Reads a layout file.
@@ -162,7 +172,42 @@ impl CommandLayout {
                 return Err(failed(format!("the node {} appears twice", entry.id)));
             }
         }
-        Ok(Self { general: file.commands, nodes })
+        let layout = Self { name: file.name, store: file.store, general: file.commands, nodes };
+        match &layout.store {
+            Some(_) if !layout.is_foreground() => {
+                Err(failed("`store` needs the command `run`".into()))
+            }
+            // A URL may hold a password, so it is not repeated.
+            Some(store) if !is_host_and_port(store) => {
+                Err(failed("`store` must be HOST:PORT".into()))
+            }
+            _ => Ok(layout),
+        }
+    }
+
+    /// What reports call the brokers.
+    pub(super) fn name(&self) -> &str {
+        self.name.as_deref().unwrap_or("unknown")
+    }
+
+    /// Whether it has the command `run`.
+    #[must_use]
+    pub fn is_foreground(&self) -> bool {
+        let mut all = self.nodes.values().map(|(_, commands)| commands).chain([&self.general]);
+        all.any(|commands| commands.0.contains_key(&Action::Run))
+    }
+
+    /// How many nodes it lists.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        self.nodes.len()
+    }
+
+    pub(super) fn nodes(&self) -> Result<&Nodes, DriverError> {
+        if self.nodes.is_empty() {
+            return Err(DriverError::Settings("the layout has no [[node]]".to_owned()));
+        }
+        Ok(&self.nodes)
     }
 
     /// The commands of a node.
@@ -182,12 +227,14 @@ impl CommandLayout {
             let address = address.clone().ok_or_else(missing)?;
             Ok(ExternalNode { id: *id, address, commands: commands.clone() })
         };
-        let nodes: Vec<_> = self.nodes.iter().map(node).collect::<Result<_, DriverError>>()?;
-        if nodes.is_empty() {
-            return Err(DriverError::Settings("the layout has no [[node]]".to_owned()));
-        }
-        Ok(nodes)
+        self.nodes()?.iter().map(node).collect()
     }
+}
+
+fn is_host_and_port(text: &str) -> bool {
+    text.rsplit_once(':').is_some_and(|(host, port)| {
+        !host.is_empty() && !host.contains(['/', '@', ' ']) && port.parse::<u16>().is_ok()
+    })
 }
 
 fn shell(text: &Private, node: &ExternalNode) -> Result<Command, String> {

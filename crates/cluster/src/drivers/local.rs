@@ -120,6 +120,20 @@ impl Place<'_> {
         self.local.peer_address(from, to, listener)
     }
 
+    /// The address of the link through which a node reaches the store at `host:port`.
+    pub(super) fn store_address(
+        &self,
+        node: NodeId,
+        store: &str,
+    ) -> Result<SocketAddr, DriverError> {
+        Ok(self
+            .local
+            .environment()?
+            .store
+            .open(node, store)
+            .map_err(about("the proxy in front of the store"))?)
+    }
+
     /// An address for each of several listeners of every node. A node with its own network gets `ports` there; on the host
     /// all get free ports of 127.0.0.1 that stay reserved for this cluster until it is shut down.
     ///
@@ -199,6 +213,11 @@ pub trait NodeSpec: Send + Sync + fmt::Debug {
         &[]
     }
 
+    /// Whether a node is a command of the user's, which may print secrets from its environment.
+    fn masks_environment(&self) -> bool {
+        false
+    }
+
     /// Extracts facts from the nodes' logs.
     fn line_reader(&self) -> Option<LineReader> {
         None
@@ -238,6 +257,7 @@ impl LocalDriver {
     #[must_use]
     pub fn new(spec: Arc<dyn NodeSpec>, mut context: RunContext) -> Self {
         context.line_reader = spec.line_reader();
+        context.masks_environment = spec.masks_environment();
         context.forced_logs = spec.forced_logs();
         context.abilities = spec.abilities();
         let local = LocalProcesses::new(context, spec.nodes().into_iter().chain(spec.controller()));

@@ -7,6 +7,7 @@ pub mod attach;
 pub mod chronik;
 pub mod command;
 pub mod containers;
+pub mod foreground;
 pub mod kafka;
 pub mod tansu;
 pub mod testbed;

@@ -15,7 +15,7 @@ use crate::node::NodeId;
 use crate::placement::{NodeCapabilities, Placement};
 use crate::process::ProcessSpec;
 use crate::procfs::ProcessIdentity;
-use crate::proxy::Proxy;
+use crate::proxy::{Proxy, StoreLinks};
 use crate::undo::UndoJournal;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +35,7 @@ pub(crate) const CLOCK: &str = "a node's clock";
 pub(crate) struct FaultEnvironment {
     pub(crate) namespaces: Option<Arc<Namespaces>>,
     pub(crate) proxy: Option<Arc<Proxy>>,
+    pub(crate) store: StoreLinks,
     disks: BTreeMap<NodeId, Arc<Disk>>,
     pub(crate) clocks: BTreeMap<NodeId, Arc<SkewedClock>>,
     /// The network partitions in force, in the order of their injection.
@@ -62,6 +63,10 @@ impl FaultEnvironment {
     ) -> io::Result<Self> {
         let ids: Vec<NodeId> = nodes.iter().map(|(node, _)| *node).collect();
         let namespaces = if placement.namespaces {
+            abilities
+                .allow(FaultKind::Partition)
+                .map_err(io::Error::other)
+                .map_err(about(NETWORK))?;
             Some(Arc::new(Namespaces::create(&ids, Arc::clone(journal)).map_err(about(NETWORK))?))
         } else {
             None
@@ -81,7 +86,7 @@ impl FaultEnvironment {
         }
         let proxy = proxy.map(Arc::new);
         let (splits, damages) = (Mutex::default(), Mutex::default());
-        Ok(Self { namespaces, proxy, disks, clocks, splits, damages })
+        Ok(Self { namespaces, proxy, store: StoreLinks::default(), disks, clocks, splits, damages })
     }
 
     /// The address that a node binds to.

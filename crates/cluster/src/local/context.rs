@@ -36,6 +36,8 @@ pub struct RunContext {
     pub stop_timeout: Duration,
     /// Extracts facts from the nodes' logs.
     pub line_reader: Option<LineReader>,
+    /// Whether the values of this process's environment are masked in the nodes' logs.
+    pub masks_environment: bool,
     /// Where the nodes run, which determines the possible faults.
     pub placement: Placement,
     /// What the nodes support for faults.
@@ -60,6 +62,7 @@ impl RunContext {
             topics: None,
             stop_timeout: STOP_TIMEOUT,
             line_reader: None,
+            masks_environment: false,
             placement: Placement::default(),
             abilities: NodeCapabilities::default(),
             withheld: BTreeSet::new(),

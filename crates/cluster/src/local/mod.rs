@@ -77,8 +77,13 @@ impl LocalProcesses {
     pub fn new(context: RunContext, nodes: impl IntoIterator<Item = NodeId>) -> Self {
         let slot = |node| {
             let (dir, events) = (context.node_dir(node), context.events.clone());
+            let capture = LogCapture::new(node, dir, events).with_reader(context.line_reader);
             let slot = Slot {
-                capture: LogCapture::new(node, dir, events).with_reader(context.line_reader),
+                capture: if context.masks_environment {
+                    capture.masking_environment()
+                } else {
+                    capture
+                },
                 turn: tokio::sync::Mutex::default(),
                 process: Mutex::default(),
                 paused: Mutex::default(),

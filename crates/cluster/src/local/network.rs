@@ -65,6 +65,7 @@ impl LocalProcesses {
         self.supports(fault.kind).map_err(|why| unsupported(fault.kind, why))?;
         let environment = self.environment()?;
         match fault.kind {
+            kind if kind.is_of_store() => self.set_store(kind, nodes, true).await,
             FaultKind::Loss => self.lose(&environment, nodes, fault.settings.loss_percent).await,
             FaultKind::Bandwidth => {
                 self.narrow(&environment, nodes, fault.settings.bandwidth_kbit).await
@@ -79,6 +80,18 @@ impl LocalProcesses {
                     .await
             }
         }
+    }
+
+    async fn set_store(
+        &self,
+        fault: FaultKind,
+        nodes: &[NodeId],
+        is_on: bool,
+    ) -> Result<Seen, DriverError> {
+        let (environment, clock) = (self.environment()?, self.context().clock());
+        let each = nodes.iter().map(|node| environment.store.set(fault, *node, is_on, clock));
+        let seen = futures::future::try_join_all(each).await?;
+        Ok(nodes.iter().map(|node| vec![*node]).zip(seen).collect())
     }
 
     async fn split(
@@ -242,6 +255,9 @@ impl LocalProcesses {
     }
 
     async fn mend(&self, fault: &FaultSpec, nodes: &[NodeId]) -> Result<Seen, DriverError> {
+        if fault.kind.is_of_store() {
+            return self.set_store(fault.kind, nodes, false).await;
+        }
         let environment = self.environment()?;
         let victims = nodes.to_vec();
         match (fault.kind, environment.namespaces.clone(), &environment.proxy) {

@@ -40,6 +40,7 @@ impl LocalProcesses {
         if fault == FaultKind::Pause && self.context().guard.is_none() {
             return Err("there is no guard process to stop it after a crash".to_owned());
         }
+        self.context().abilities.allow(fault)?;
         self.context().placement.supports(fault, self.context().abilities.peer_links)
     }
 

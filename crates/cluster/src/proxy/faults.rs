@@ -10,9 +10,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long clients are given to send a frame that a rule hits.
-const OPPORTUNITY: Duration = Duration::from_secs(2);
+pub(super) const OPPORTUNITY: Duration = Duration::from_secs(2);
 /// How often the link's counters are looked at meanwhile.
-const POLL: Duration = Duration::from_millis(10);
+pub(super) const POLL: Duration = Duration::from_millis(10);
 /// How much longer than the delay a request over a delayed link may take on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// How many connections show that delays are uneven.

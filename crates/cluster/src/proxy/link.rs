@@ -27,6 +27,8 @@ const MAX_CONNECTIONS: usize = 4096;
 /// The conditions that a link applies to all traffic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkConditions {
+    /// Connections end, and new ones at once.
+    pub is_closed: bool,
     /// Nothing passes from the client to the node.
     pub hold_up: bool,
     /// Nothing passes from the node to the client.
@@ -60,6 +62,8 @@ pub struct LinkCounts {
     pub added: u64,
     /// Frames whose contents a rule changed.
     pub changed: u64,
+    /// Connections that ended because the link was closed.
+    pub closed: u64,
 }
 
 /// What the connections of a link share.
@@ -264,9 +268,19 @@ async fn accept(listener: TcpListener, upstream: Upstream, state: Arc<LinkState>
                     continue;
                 }
                 number += 1;
-                connections.spawn(connect(client, upstream.clone(), Arc::clone(&state), number));
+                connections.spawn(until_closed(client, upstream.clone(), Arc::clone(&state), number));
             }
         }
+    }
+}
+
+async fn until_closed(client: TcpStream, upstream: Upstream, state: Arc<LinkState>, number: u64) {
+    let mut conditions = state.conditions.subscribe();
+    let closed = async { conditions.wait_for(|all| all.is_closed).await.is_ok() };
+    tokio::select! {
+        biased;
+        true = closed => state.count(|counts| counts.closed += 1),
+        () = connect(client, upstream, Arc::clone(&state), number) => {}
     }
 }
 

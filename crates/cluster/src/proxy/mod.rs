@@ -16,6 +16,7 @@ mod link;
 mod pump;
 mod rewrite;
 mod rules;
+mod store;
 mod tap;
 mod tripwire;
 
@@ -23,6 +24,7 @@ pub(crate) use faults::FrameFaults;
 pub use frame::{ClientId, api_number};
 pub use link::{Link, LinkConditions, LinkCounts};
 pub use rules::{Direction, FrameAction, FrameRule};
+pub(crate) use store::StoreLinks;
 pub use tap::{Fate, Passage, Tap};
 pub use tripwire::{Hold, Tripwire};
 

@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::Duration;
 
 const ALL: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
-const EMBEDDED: NodeCapabilities = NodeCapabilities { peer_links: true, own_clock: true };
+const EMBEDDED: NodeCapabilities = NodeCapabilities::EMBEDDED;
 
 /// Why this test may not inject a fault as root would, if it may not.
 fn possible(fault: FaultKind, as_root: bool) -> Result<(), String> {

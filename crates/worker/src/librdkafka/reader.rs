@@ -11,7 +11,7 @@ use crate::seam::{AskError, Polled, Received, STUCK};
 use perjury_history::OpError;
 use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
-use rdkafka::error::{KafkaError, KafkaResult};
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Headers, Message};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList, TopicPartitionListElem};
 use std::collections::BTreeMap;
@@ -100,7 +100,13 @@ impl<C: ConsumerContext + 'static> Reader<C> {
             list.add_partition(topic, *partition);
         }
         let ask = move |consumer: &BaseConsumer<_>| consumer.committed_offsets(list, limit);
-        let reply = self.ask(limit, ask).await??;
+        let reply = match self.ask(limit, ask).await? {
+            // Apache Kafka answers that a new group has no offsets, and some other brokers that there is no such group.
+            Err(error) if error.rdkafka_error_code() == Some(RDKafkaErrorCode::GroupIdNotFound) => {
+                return Ok(partitions.iter().map(|partition| (*partition, None)).collect());
+            }
+            reply => reply?,
+        };
         let reply = reply.elements().into_iter();
         Ok(reply.map(|one| Ok((one.partition(), known(&one)?))).collect::<KafkaResult<_>>()?)
     }

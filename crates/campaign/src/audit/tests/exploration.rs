@@ -209,7 +209,13 @@ fn tables() -> [(&'static str, Vec<String>); 4] {
     });
     let mut faults = BTreeMap::<_, Vec<_>>::new();
     let maintenance = [Maintenance::Reassign, Maintenance::TransferLeadership].map(Action::from);
-    for action in FaultType::BREAKING.iter().copied().map(Action::from).chain(maintenance) {
+    for action in FaultType::BREAKING
+        .iter()
+        .chain(FaultType::OF_STORES)
+        .copied()
+        .map(Action::from)
+        .chain(maintenance)
+    {
         odds(action).inspect(|odds| {
             faults.entry((odds.on_percent, odds.weight)).or_default().push(action.as_str())
         });

@@ -32,6 +32,7 @@ fn survey() -> Survey {
         unsupported: BTreeMap::new(),
         possible: kinds.map(Action::from).into(),
         has_consumer_protocol: true,
+        lacks_idempotence: false,
     }
 }
 
@@ -42,7 +43,7 @@ fn play(
     show: impl Fn(Workload, &mut Outcome),
 ) -> (Audit, Vec<RunPlan>) {
     while !audit.open_runs().is_empty() {
-        audit.survey = Some(survey.clone());
+        audit.adopt(survey.clone());
         let open = audit.open_runs();
         for at in open.clone() {
             let (turn, schedule) = (&mut audit.turns[at], &plans[at].worker.schedule);
@@ -118,6 +119,18 @@ fn a_cluster_of_somebody_else_gets_only_what_its_survey_allows() {
     assert_eq!(plans[1].worker.workload, Workload::Queue, "the survey is not its turn");
     assert!(plans[1..].iter().all(|plan| plan.worker.fault_kinds() == [FaultType::DropResponse]
         && plan.worker.rate <= 800.0 / 3.0));
+}
+
+#[test]
+fn producers_are_idempotent_where_the_cluster_serves_that_or_the_user_insists() {
+    let idempotent = |more: &str, lacks_idempotence| {
+        let settings = format!("bootstrap_server = 'localhost:1'\nworkload = 'queue'\n{more}");
+        let (_, plans) = played(&settings, 1, &Survey { lacks_idempotence, ..survey() }, |_, _| ());
+        [0, 1].map(|at| plans[at].worker.client.idempotence)
+    };
+    assert_eq!(idempotent("", false), [false, true]);
+    assert_eq!(idempotent("", true), [false, false]);
+    assert_eq!(idempotent("properties = { 'enable.idempotence' = true }", true), [true, true]);
 }
 
 #[test]

@@ -189,7 +189,7 @@ impl Containers {
                     .heal(node, |it| matches!(it, ContainerChange::Disconnected { .. }))
                     .await;
             }
-            Action::Logs => Ok(()),
+            Action::Run | Action::Logs => Ok(()),
         };
         done.map_err(|error| format!("container {}: {}", it.name, said(&error)))
     }

@@ -3,6 +3,7 @@
 //! The brokers of a version's first run list the classes that they load, and the next run makes the archive from that. A JVM ignores an
 //! archive that it cannot use, so nothing here can fail a run.
 
+use super::{cache_dir, java, libs_dir};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, UNIX_EPOCH};
@@ -12,6 +13,28 @@ use tokio::process::Command;
 const DUMP_LIMIT: Duration = Duration::from_secs(120);
 /// Only the list of a broker that has served a producer has this class.
 const SERVED: &str = "org/apache/kafka/common/requests/ProduceResponse";
+
+/// An archive fits only the Java that made it.
+fn path(java: &Path, libs: &Path) -> io::Result<PathBuf> {
+    let installed = java.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+    Ok(libs.join(format!("{}.jsa", installed.as_secs())))
+}
+
+/// Whether this machine has Java, but no archive of this version for it.
+#[must_use]
+pub fn lacks_archive(version: &str) -> bool {
+    java()
+        .and_then(|java| path(&java, &libs_dir(&cache_dir(), version)))
+        .is_ok_and(|file| !file.exists())
+}
+
+/// Makes the archive of a version whose brokers have run here.
+///
+/// # Errors
+/// When Java fails, or the cache cannot be written.
+pub async fn make_archive(version: &str) -> io::Result<()> {
+    Archive::of(&java()?, &libs_dir(&cache_dir(), version)).await.map(drop)
+}
 
 /// What the JVMs of a run do about the archive.
 #[derive(Debug)]
@@ -24,9 +47,7 @@ pub(super) enum Archive {
 impl Archive {
     /// The archive of these jars for this Java, made now if an earlier run has prepared it.
     pub(super) async fn of(java: &Path, libs: &Path) -> io::Result<Self> {
-        let installed = java.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let (archive, lists) =
-            (libs.join(format!("{}.jsa", installed.as_secs())), libs.join("classes"));
+        let (archive, lists) = (path(java, libs)?, libs.join("classes"));
         if archive.exists() {
             return Ok(Archive::Use(archive));
         }

@@ -9,6 +9,7 @@ mod jars;
 mod properties;
 mod replicas;
 
+pub use archive::{lacks_archive, make_archive};
 pub use jars::{cache_dir, check_version, install, installed, java, libs_dir};
 
 use crate::diagnosis::{LikelyCause, Symptoms};

@@ -165,7 +165,7 @@ impl NodeSpec for Testbed {
     }
 
     fn abilities(&self) -> NodeCapabilities {
-        NodeCapabilities { peer_links: true, own_clock: true }
+        NodeCapabilities::EMBEDDED
     }
 
     fn line_reader(&self) -> Option<LineReader> {

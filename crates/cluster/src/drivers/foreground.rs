@@ -1,0 +1,191 @@
+//! Brokers that a layout's command `run` keeps in the foreground. They are children of this process, with folders and ports from it, so
+//! they can meet every fault that the built-in clusters can.
+
+use crate::doctor::Finding;
+use crate::driver::DriverError;
+use crate::drivers::command::{Action, CommandLayout};
+use crate::drivers::local::{NodeSpec, Place, PreparedNode};
+use crate::logs::LineReader;
+use crate::node::NodeId;
+use crate::placement::NodeCapabilities;
+use crate::process::ProcessSpec;
+use crate::shell::is_plain;
+use async_trait::async_trait;
+use perjury_secrets::Private;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+/// The placeholders of a node's ports, and their values where it has a network of its own. Clients use the first.
+const PORTS: [(&str, u16); 4] = [("port", 9092), ("port2", 9093), ("port3", 9094), ("port4", 9095)];
+
+/// The nodes of such a layout.
+#[derive(Clone, Debug)]
+pub struct Foreground {
+    name: String,
+    store: Option<String>,
+    commands: BTreeMap<NodeId, Private>,
+}
+
+fn mentions(command: &Private, names: &[&str]) -> bool {
+    names.iter().any(|name| command.expose().contains(&format!("{{{name}}}")))
+}
+
+impl Foreground {
+    /// The nodes of this layout.
+    ///
+    /// # Errors
+    /// [`DriverError::Settings`] when a node lacks the command, or the layout has something that would be ignored.
+    pub fn of(layout: &CommandLayout) -> Result<Self, DriverError> {
+        let mut commands = BTreeMap::new();
+        for (node, (address, own)) in layout.nodes()? {
+            let refused =
+                |why: &str| DriverError::Settings(format!("node {node} of the layout {why}"));
+            let run = own.get(Action::Run).map_err(|_| refused("has no command `run`"))?;
+            let why = match (mentions(run, &["store", "store_port"]), &layout.store) {
+                _ if !own.has_only(Action::Run) => {
+                    "has other commands beside `run`: remove them, since Perjury signals its process and reads its output"
+                }
+                _ if address.is_some() => {
+                    "has both `address` and `run`: remove the address, and let it listen on {port}"
+                }
+                _ if !mentions(run, &["port", "address"]) => {
+                    "is not told where to listen: put {port} or {address} into `run`"
+                }
+                (true, None) => {
+                    "uses a store, but the layout names none: add store = \"HOST:PORT\""
+                }
+                (false, Some(_)) => {
+                    "would bypass the proxy of its store: put {store} or {store_port} into `run`"
+                }
+                _ => {
+                    commands.insert(*node, run.clone());
+                    continue;
+                }
+            };
+            return Err(refused(why));
+        }
+        Ok(Self { name: layout.name().to_owned(), store: layout.store.clone(), commands })
+    }
+
+    /// The placeholders that differ from node to node, besides its listeners.
+    fn own_values(
+        &self,
+        place: Place<'_>,
+        node: NodeId,
+    ) -> Result<Vec<(String, String)>, DriverError> {
+        let dir = place.data_dir(node)?.display().to_string();
+        if !is_plain(&dir) && mentions(&self.commands[&node], &["dir"]) {
+            return Err(DriverError::Settings(format!(
+                "{{dir}} would be {dir:?}, which a shell does not take as one word: give a --store whose path has no spaces or special characters"
+            )));
+        }
+        let mut all = vec![("{node}".into(), node.to_string()), ("{dir}".into(), dir)];
+        if let Some(store) = &self.store {
+            let link = place.store_address(node, store)?;
+            all.extend([
+                ("{store}".into(), link.to_string()),
+                ("{store_port}".into(), link.port().to_string()),
+            ]);
+        }
+        Ok(all)
+    }
+}
+
+/// The placeholders of these listeners, with their values.
+fn of_listeners(listeners: &[SocketAddr], suffix: &str) -> impl Iterator<Item = (String, String)> {
+    let ports = PORTS.iter().zip(listeners).map(|((name, _), at)| (*name, at.port().to_string()));
+    let first = listeners
+        .iter()
+        .take(1)
+        .flat_map(|at| [("host", at.ip().to_string()), ("address", at.to_string())]);
+    ports.chain(first).map(move |(name, value)| (format!("{{{name}{suffix}}}"), value))
+}
+
+#[async_trait]
+impl NodeSpec for Foreground {
+    fn name(&self) -> &'static str {
+        "command"
+    }
+
+    fn version(&self) -> String {
+        self.name.clone()
+    }
+
+    fn nodes(&self) -> Vec<NodeId> {
+        self.commands.keys().copied().collect()
+    }
+
+    fn can_move_ports(&self) -> bool {
+        true
+    }
+
+    fn abilities(&self) -> NodeCapabilities {
+        let has_store = self.store.is_some();
+        let knows_host = self.commands.values().all(|run| mentions(run, &["host", "address"]));
+        NodeCapabilities {
+            has_store,
+            needs_loopback: has_store || !knows_host,
+            ..NodeCapabilities::default()
+        }
+    }
+
+    fn names_controller(&self) -> bool {
+        false
+    }
+
+    fn masks_environment(&self) -> bool {
+        true
+    }
+
+    /// A fork of Apache Kafka logs as that does.
+    fn line_reader(&self) -> Option<LineReader> {
+        Some(super::kafka::read_line)
+    }
+
+    async fn preflight(&self, _own_ports: bool) -> Vec<Finding> {
+        Vec::new()
+    }
+
+    async fn prepare(&self, place: Place<'_>) -> Result<Vec<PreparedNode>, DriverError> {
+        let cluster = place.addresses(&self.nodes(), &PORTS.map(|(_, port)| port))?;
+        let mut common = vec![(
+            "{cluster}".to_owned(),
+            format!("perjury{:x}", chrono::Utc::now().timestamp_micros()),
+        )];
+        for (node, listeners) in &cluster {
+            common.extend(of_listeners(listeners, &format!("@{node}")));
+        }
+        let prepared = |(node, listeners): &(NodeId, Vec<SocketAddr>)| {
+            let run = &self.commands[node];
+            let values = self
+                .own_values(place, *node)?
+                .into_iter()
+                .chain(of_listeners(listeners, ""))
+                .chain(common.clone());
+            let line = values
+                .fold(run.expose().clone(), |line, (name, value)| line.replace(&name, &value));
+            let used = PORTS
+                .iter()
+                .zip(listeners)
+                .filter(|((name, _), _)| *name == "port" || mentions(run, &[name]));
+            Ok(PreparedNode {
+                node: *node,
+                address: listeners[0].to_string(),
+                ports: used.map(|(_, at)| at.port()).collect(),
+                spec: ProcessSpec {
+                    program: "sh".into(),
+                    args: vec!["-c".into(), line],
+                    env: BTreeMap::new(),
+                    current_dir: None,
+                },
+                config: json!({}),
+            })
+        };
+        cluster.iter().map(prepared).collect()
+    }
+
+    fn describe(&self) -> Value {
+        json!({})
+    }
+}
