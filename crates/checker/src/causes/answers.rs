@@ -1,15 +1,16 @@
 //! Leader responses that omit data the leader has, or claim more than it did.
 
-use super::Proof;
 use super::chain::{self, did};
 use super::provers::Fit;
+use super::{Proof, loss, slots};
 use crate::cold::Gather;
 use crate::details;
 use crate::facts::Context;
 use crate::finding::Step;
 use crate::names::cause;
-use crate::observations::{Assignment, Op, Term, writes_count};
+use crate::observations::{Assignment, FIGURES, LEADER_EPOCH, Op, Term, writes_count};
 use crate::report::Example;
+use crate::rules::observe::Observations;
 use crate::words::duration;
 use perjury_history::ReplicaStep;
 use std::collections::BTreeSet;
@@ -28,17 +29,47 @@ pub(super) fn lookup(ctx: &Context<'_>, example: &Example) -> Option<usize> {
     rows.rfind(|row| ctx.history.op(*row) == Op::OffsetsForTimes)
 }
 
+/// Proves that an answer was about a part of the log that was lost before something else was seen there. The cause is that of the loss.
+pub(super) fn before_loss(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
+    let (name, offset) = (example.key.as_deref()?, example.offset?);
+    let (key, replicas) = (ctx.key_named(name)?, ctx.around.nodes.of(name)?);
+    let [asked, refuted] = example.ops[..] else { return None };
+    let (asked, refuted) = (usize::try_from(asked).ok()?, usize::try_from(refuted).ok()?);
+    let next =
+        replicas.first_without(offset, ctx.history.time(asked)?, ctx.history.time(refuted)?)?;
+    if !matches!(ctx.history.op(asked), Op::ListOffsets | Op::OffsetsForTimes)
+        || details::figure(example) == Some(FIGURES[LEADER_EPOCH])
+        || !ctx.around.nodes.has_truncated(name, offset, asked..refuted)
+    {
+        return None;
+    }
+    let first = next.start?;
+    let seen = Observations::collect(ctx, [(key, first)]);
+    let was_before = |slot: &_| {
+        seen.get(key, first, *slot).row().and_then(|row| ctx.history.time(row)) < Some(next.time)
+    };
+    slots(ctx, key, first, None)
+        .into_iter()
+        .filter(was_before)
+        .find_map(|slot| loss::prove(ctx, &seen, (key, first, slot)))
+}
+
 /// Proves that a leader knew the largest timestamp, and named a later record of the same send for it.
 pub(super) fn of_largest(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let (name, ts, told) =
         (example.key.clone()?, details::largest(example)?, details::told(example)?);
     let (key, row) = (ctx.key_named(&name)?, lookup(ctx, example)?);
     let table = ctx.index.key(key);
-    let writer = |offset: i64| table.writer(table.slot_at_offset(offset)?);
-    let (sent, mut right) = (writer(told)?, None);
+    // After a loss, an offset has had several.
+    let writers = |offset: i64| {
+        slots(ctx, key, offset, None).into_iter().filter_map(|slot| table.writer(slot))
+    };
+    let (sends, mut right) = (Vec::from_iter(writers(told)), None);
     ctx.for_each_meta(|id, offset, _, meta| {
         if id == key && meta.ts == Some(ts) {
-            right = right.or(offset.filter(|at| *at < told && writer(*at) == Some(sent)));
+            right = right
+                .or(offset
+                    .filter(|at| *at < told && writers(*at).any(|sent| sends.contains(&sent))));
         }
     });
     let (right, node) = (right?, ctx.around.nodes.of(&name)?.term_at(ctx.history.time(row)?)?.node);

@@ -70,7 +70,17 @@ pub(super) fn prove(
     (key, offset, slot): (KeyId, i64, Slot),
 ) -> Option<Proof> {
     let proof = prove_before(ctx, seen, (key, offset, slot), i64::MAX);
-    if proof.as_ref().is_some_and(|proof| proof.cause == cause::SERVED_UNCOMMITTED)
+    // Without a later election, a record whose offset went to a newer one, or is beyond the final read, can only
+    // have been in an earlier log.
+    let is_gone = || {
+        let last_read = |slot| ctx.sightings(key).at(slot, offset).map(|seen| seen.row);
+        seen.get(key, offset, slot).sent.is_none()
+            && (slots(ctx, key, offset, None)
+                .into_iter()
+                .any(|other| last_read(other) > last_read(slot))
+                || ctx.sightings(key).span().is_some_and(|(_, last)| last < offset))
+    };
+    if proof.as_ref().map_or_else(is_gone, |proof| proof.cause == cause::SERVED_UNCOMMITTED)
         && let Some(there) = in_earlier_term(ctx, seen, (key, offset, slot))
     {
         return prove_before(ctx, seen, (key, offset, slot), there);
@@ -96,13 +106,13 @@ fn in_earlier_term(
     let replicas = ctx.around.nodes.of(&ctx.key(key))?;
     let sent = ctx.history.time(ctx.index.key(key).sent_at(slot)?)?;
     let read = ctx.history.time(seen.get(key, offset, slot).polled?)?;
-    let term = &replicas.terms[replicas.term_of(offset, read)?];
+    let term = replicas.first_without(offset, sent, read)?;
     let earlier = &replicas.terms[replicas.term_of(offset, term.time.saturating_sub(1))?];
     let cuts = |one: &Happened| {
         (sent..read).contains(&one.time)
             && matches!(one.step, ReplicaStep::Truncated { to, .. } if to <= offset)
     };
-    (sent < term.time && replicas.steps.iter().any(cuts)).then_some(sent.max(earlier.time))
+    replicas.steps.iter().any(cuts).then_some(sent.max(earlier.time))
 }
 
 /// Proves the loss of a value that existed before this time, whenever clients saw it.
@@ -118,10 +128,13 @@ fn prove_before(
     let name = ctx.key(key);
     let replicas = ctx.around.nodes.of(&name)?;
     let time = ctx.answered_at(row, key, slot)?.min(before);
-    let record =
-        Record { key, name, offset, slot, row, time, acknowledged: acknowledged.is_some() };
     let place = replicas.term_of(offset, time)?;
     let (term, later) = (&replicas.terms[place], &replicas.terms[place + 1..]);
+    // A leader that was paused answers late. The record was there by the time that the next leader began behind it.
+    let heir = later.iter().find(|t| t.start.is_some()).filter(|t| t.start > Some(offset));
+    let time = heir.map_or(time, |heir| heir.time.min(time));
+    let record =
+        Record { key, name, offset, slot, row, time, acknowledged: acknowledged.is_some() };
     let successor = later.iter().find(|t| t.start.is_some_and(|start| start <= offset));
     let instead = instead(ctx, seen, &record);
     let (cause, why, mut links) = match successor {
@@ -280,12 +293,21 @@ fn replaced(
     };
     let (cause, why, remark) = if let Some(how) = forgot {
         links.extend(cut(ctx, name, how));
-        match intact_follower(ctx, replicas, record, next).filter(|_| new == old) {
-            Some(other) => {
-                links.extend(chain::out_of_sync(ctx, (name, replicas), other, old, next.time));
+        // The last in-sync replica leads, but it may have been a follower when the record was written.
+        let before = replicas.terms.iter().take_while(|one| *one != next).last();
+        let led_before =
+            new == old || (how.node == new && before.is_some_and(|one| one.node == new));
+        match intact_follower(ctx, replicas, record, old, next).filter(|_| led_before) {
+            Some((other, had_it)) => {
+                let followed = if had_it {
+                    ", which had that record, truncated it away"
+                } else {
+                    " truncated its own log to match"
+                };
+                links.extend(chain::out_of_sync(ctx, (name, replicas), other, new, next.time));
                 let why = format!(
-                    "Broker {old} was the last in-sync replica of {name} when it lost data. It led again without offset {offset}, and broker \
-                     {other}, which had that record, truncated it away."
+                    "Broker {new} was the last in-sync replica of {name} when it lost data. It led again without offset {offset}, and broker \
+                     {other}{followed}."
                 );
                 (cause::LAST_REPLICA_LOST_TAIL, why, ", without the record")
             }
@@ -327,22 +349,25 @@ fn not_on_disk(Record { offset, name, acknowledged, .. }: &Record, node: i32) ->
     )
 }
 
-/// A replica that had the record and lost no data, but was out of sync by the term `next`, and truncated its log to follow.
+/// A replica that lost no data, but was out of sync by the term `next`, and truncated its log to follow; and whether it had the record.
+/// It must have had one that was acknowledged. Before KIP-966, the last in-sync replica also shows consumers what no other has.
 fn intact_follower(
     ctx: &Context<'_>,
     replicas: &Replicas,
     record: &Record,
+    writer: i32,
     next: &Term,
-) -> Option<i32> {
+) -> Option<(i32, bool)> {
     let was_in_sync = |node, time| replicas.was_in_sync(node, next.node, time);
+    let had_it = |node| node == writer || was_in_sync(node, record.time) == Some(true);
     let is_such = |one: &&Happened| {
         one.time > record.time
             && matches!(one.step, ReplicaStep::Truncated { to, .. } if to <= record.offset)
-            && was_in_sync(one.node, record.time) == Some(true)
+            && (had_it(one.node) || !record.acknowledged)
             && was_in_sync(one.node, next.time) == Some(false)
             && !lost_data(ctx, one.node, record.time, one.time)
     };
-    replicas.steps.iter().find(is_such).map(|one| one.node)
+    replicas.steps.iter().find(is_such).map(|one| (one.node, had_it(one.node)))
 }
 
 /// Whether the log that was truncated had reached beyond this offset.
@@ -404,6 +429,13 @@ fn kept(
             ctx.beginnings().explain(ctx, record.key, record.slot, Some(moved.row)).is_some();
         let (cause, remark) = if is_legal {
             (cause::RETENTION, "as its settings allow")
+        } else if ctx
+            .removals()
+            .deletion(ctx, record.key, (record.slot, Some(offset)), Some(moved.row))
+            .is_some()
+        {
+            // A client has asked for that.
+            return None;
         } else {
             (cause::BEGINNING_DELETED, "which its settings do not allow")
         };

@@ -73,6 +73,12 @@ impl Transaction {
             .find(|row| !written(ctx, self.key, *row).is_empty())
     }
 
+    /// Whether its producer never ended it, so that nothing could be refused, and its successor should have had it aborted.
+    fn is_abandoned(&self, ctx: &Context<'_>) -> bool {
+        inits(ctx, self.row).iter().any(|init| init.invoked > self.row)
+            && of_producer(ctx, self.row, self.row + 1..ctx.history.len()).next().is_none()
+    }
+
     /// Whether nobody received any of its records here, although no leader lacked them.
     fn is_hidden(&self, ctx: &Context<'_>) -> Option<bool> {
         let (slot, offset) = *written(ctx, self.key, self.row).first()?;
@@ -221,10 +227,7 @@ pub(super) fn fits(ctx: &Context<'_>, rule: &Rule, example: &Example) -> Option<
             names::EARLY_READ | names::PRECOMMITTED_READ | names::OFFSET_REGRESSION
         );
     let has_delays = ctx.around.faults.iter().any(|fault| fault.delayed(ctx.history, "EndTxn"));
-    // Its producer never ended it, so nothing could be refused, and its successor should have had it aborted.
-    let is_abandoned = is_aborted
-        && of_producer(ctx, own.row, own.row + 1..ctx.history.len()).next().is_none()
-        && inits(ctx, own.row).iter().any(|init| init.invoked > own.row);
+    let is_abandoned = is_aborted && own.is_abandoned(ctx);
     let marks = [
         // Where Perjury delayed nothing, a late commit that nobody refused shows only as such records that stay.
         (
@@ -305,10 +308,9 @@ fn are_served(ctx: &Context<'_>, key: KeyId) -> bool {
     let (mut served, mut hidden) = (0u64, 0u64);
     for row in ctx.index.data_completions().filter(|row| ctx.history.kind(*row) == Kind::Fail) {
         let records = written(ctx, key, row);
-        // A late request may have committed it.
-        if records.is_empty()
-            || (Transaction { row, key, damage: Damage::Exposed }).late_end(ctx).is_some()
-        {
+        let own = Transaction { row, key, damage: Damage::Exposed };
+        // A late request may have committed it, or the successor of a producer that was not fenced.
+        if records.is_empty() || own.late_end(ctx).is_some() || own.is_abandoned(ctx) {
             continue;
         }
         for (slot, offset) in records {

@@ -89,6 +89,7 @@ pub(super) fn prove(
     of(ctx, sought).find_map(|prover| match prover {
         Prover::DiscardedTopic => loss::discarded(ctx, seen, example),
         Prover::Failover => loss::of_example(ctx, seen, example),
+        Prover::AnswerBeforeLoss => answers::before_loss(ctx, example),
         Prover::Compaction => compaction::prove(ctx, example),
         Prover::MissedMarker => compaction::missed_marker(ctx, example),
         Prover::Markers => markers::prove(ctx, sought.rule()?, example),

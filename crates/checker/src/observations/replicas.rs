@@ -87,6 +87,13 @@ impl Replicas {
         self.terms.iter().rposition(gave)
     }
 
+    /// The first term between two times whose leader began without this offset.
+    pub(crate) fn first_without(&self, offset: i64, after: i64, until: i64) -> Option<&Term> {
+        self.terms.iter().find(|t| {
+            after < t.time && t.time <= until && t.start.is_some_and(|start| start <= offset)
+        })
+    }
+
     /// What one replica went through after a time, in order.
     pub(crate) fn of(&self, node: i32, after: i64) -> impl Iterator<Item = &Happened> {
         self.steps.iter().filter(move |s| s.node == node && s.time > after)
@@ -238,6 +245,20 @@ impl Nodes {
     /// Whether any node reported from which offset it began to lead.
     pub(crate) fn spoke(&self) -> bool {
         self.partitions.values().flat_map(|of| &of.terms).any(|term| term.start.is_some())
+    }
+
+    /// Whether a replica said in these rows that it had cut this offset off.
+    pub(crate) fn has_truncated(
+        &self,
+        name: &str,
+        offset: i64,
+        rows: std::ops::Range<usize>,
+    ) -> bool {
+        let mut steps = self.of(name).into_iter().flat_map(|replicas| &replicas.steps);
+        steps.any(|one| {
+            rows.contains(&one.row)
+                && matches!(one.step, ReplicaStep::Truncated { to, .. } if to <= offset)
+        })
     }
 
     /// Whether any node deleted the logs of a topic that it did not know.

@@ -38,6 +38,7 @@ pub(crate) struct Rule {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Prover {
     Acknowledgement,
+    AnswerBeforeLoss,
     Batch,
     BatchOrder,
     CommitAhead,

@@ -37,7 +37,7 @@ pub(super) const RULE: Rule = Rule {
     scope: Scope::Partition,
     confirmation: Confirmation::None,
     damage: Damage::Misplaced,
-    provers: &[Prover::Leader, Prover::Markers],
+    provers: &[Prover::Leader, Prover::Markers, Prover::AnswerBeforeLoss],
     is_exercised: |has| !has.observed.ends.is_empty(),
     definite: None,
 };

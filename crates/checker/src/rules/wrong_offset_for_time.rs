@@ -39,7 +39,7 @@ pub(super) const RULE: Rule = Rule {
     scope: Scope::Partition,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Lookup],
+    provers: &[Prover::AnswerBeforeLoss, Prover::Lookup],
     is_exercised: |has| !time_lookups(has.history).is_empty(),
     definite: None,
 };
@@ -133,6 +133,15 @@ fn read_at(ctx: &Context<'_>, key: KeyId, offset: i64) -> Option<Slot> {
     Some(all.into_iter().find(|slot| table.first_read(*slot).is_some()).unwrap_or(picked))
 }
 
+/// Whether the record at this offset was sent after the answer, and has replaced the one that was there then. That loss is an anomaly of
+/// its own.
+fn came_later(ctx: &Context<'_>, answer: &Answer, offset: i64) -> bool {
+    let table = ctx.index.key(answer.key);
+    let is_unsent = |slot: Slot| table.sent_at(slot) > Some(answer.row);
+    read_at(ctx, answer.key, offset).is_some_and(is_unsent)
+        && !table.values_at(table.index_from(offset)).into_iter().all(is_unsent)
+}
+
 /// The first record that the response skipped.
 fn passed(
     ctx: &Context<'_>,
@@ -147,7 +156,7 @@ fn passed(
         // All that is below an offset which a broker names is visible to that client.
         let is_visible = ctx.was_visible(table, slot, invoked)
             || (answer.offset.is_some() && ctx.was_there(table, slot));
-        if !is_visible || ctx.may_be_gone(key, slot, Some(row)) {
+        if !is_visible || came_later(ctx, answer, offset) || ctx.may_be_gone(key, slot, Some(row)) {
             return None;
         }
         let since = table.sent_at(slot).or_else(|| table.first_read(slot))?;
@@ -165,11 +174,14 @@ fn passed(
 /// What shows that the record at the offset is not as the answer says.
 fn other(ctx: &Context<'_>, times: &Times, answer: &Answer) -> Option<Evidence> {
     let (Answer { key, asked, invoked, row, .. }, offset) = (*answer, answer.offset?);
+    let table = ctx.index.key(key);
+    if came_later(ctx, answer, offset) {
+        return None;
+    }
     let ts = times.get(&(key, offset)).copied().flatten();
     if let Some(ts) = ts.filter(|ts| *ts < asked || answer.ts.is_some_and(|named| named != *ts)) {
         return Some(Evidence::Record(offset, ts));
     }
-    let table = ctx.index.key(key);
     let slot = table.slot_at_offset(offset)?;
     if table.sent_at(slot) > Some(row)
         && ctx.was_there(table, slot)

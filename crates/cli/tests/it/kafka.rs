@@ -197,6 +197,14 @@ fn bugs_in_one_run_keep_their_own_causes() {
         ("late-offset-commit", &["late-end-of-transaction", "late-offset-commit"]),
         ("coordinator-behind", &["new-coordinator-behind"]),
         ("read-after-its-power-loss", &["last-replica-lost-tail"]),
+        ("power-loss-of-a-former-follower", &["last-replica-lost-tail"]),
+        ("power-loss-before-a-deletion", &["last-replica-lost-tail"]),
+        ("power-loss-two-elections-before-a-read", &["last-replica-lost-tail"]),
+        ("power-loss-after-lookups", &["largest-timestamp-misplaced", "last-replica-lost-tail"]),
+        (
+            "power-loss-of-unseen-records",
+            &["largest-timestamp-misplaced", "last-replica-lost-tail"],
+        ),
         ("aborted-record-committed", &["replica-missed-marker", "replica-missed-tombstone"]),
         ("aborted-tombstone-committed", &["replica-missed-marker", "replica-missed-tombstone"]),
     ] {

@@ -112,3 +112,13 @@ fn aborted_reads_are_blamed_neither_on_fencing_nor_on_open_transactions() {
         assert!(answer[..answer.find("None of the").unwrap()].contains("abort"), "{answer}");
     }
 }
+
+/// Recorded with `--bug fencing-ignored`, under which a producer commits what its crashed predecessor left open.
+#[test]
+fn an_abandoned_transaction_that_was_read_does_not_prove_that_aborts_are_ignored() {
+    let file =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/findings/abandoned-and-read.jsonl.gz");
+    let report: Value =
+        serde_json::from_slice(&support::perjury(&["check", file, "-o", "json"]).stdout).unwrap();
+    assert_eq!(report["findings"][0]["signature"], "G1a");
+}
