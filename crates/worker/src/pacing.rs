@@ -19,7 +19,7 @@ pub const WARM_UP_LIMIT: Duration = Duration::from_secs(15);
 const LOOK: Duration = Duration::from_millis(20);
 
 /// How long a thread waits before each operation while the clients are throttled. Members of a group must still poll in time.
-const THROTTLED_GAP: Duration = Duration::from_millis(1_500);
+const THROTTLED_GAP: Duration = Duration::from_secs(1);
 
 /// When the main phase began, and when it is over.
 #[derive(Debug)]

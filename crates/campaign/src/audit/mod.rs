@@ -337,6 +337,17 @@ impl Audit {
         self.given.iter().any(|name| name == setting)
     }
 
+    /// The turn that repeats this one alone. It tries all of that run's findings at once.
+    fn repetition_of(&self, turn: &Turn) -> Option<&Turn> {
+        let is_same = |other: &Turn| {
+            (other.workload, &other.strikes, &other.drawn)
+                == (turn.workload, &turn.strikes, &turn.drawn)
+        };
+        self.turns
+            .iter()
+            .find(|other| other.repeats.is_some() && other.round > turn.round && is_same(other))
+    }
+
     fn has_found(&self, cause: &str) -> bool {
         self.outcomes()
             .flat_map(|(_, one)| &one.findings)

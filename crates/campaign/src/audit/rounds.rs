@@ -12,6 +12,7 @@ use perjury_run::{ClusterPlan, InRound, Placement, Promise, RunPlan};
 use perjury_worker::plan::{Action, FaultKind, Workload};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeSet;
 
 /// How many workloads run side by side. On two cores more would slow every restart.
 const WIDTH: usize = 3;
@@ -23,6 +24,8 @@ const FAULTS_A_ROUND: u64 = 9;
 const UPGRADE_FAULTS_A_NODE: u64 = 2;
 /// One new cluster in this many gets only workloads that can meet a power loss.
 const POWER_LOSS_ONE_IN: u32 = 4;
+/// Repetitions of findings wait while they have had more than one part in this many of the time.
+const REPEATED_ONE_IN: u64 = 8;
 /// The client properties that name something which two workloads cannot share.
 const NAMES: [&str; 4] = ["client.id", "group.id", "group.instance.id", "transactional.id"];
 
@@ -60,21 +63,28 @@ fn survey(base: &RunPlan) -> Round {
 /// The run of a finding once more, alone on a new cluster. That waits until every workload has had its turn, and gets at most half of
 /// the time that is left, or a tenth for a published bug.
 fn repetition(audit: &Audit, earlier: &[RunPlan]) -> Option<Round> {
-    if usable(audit).any(|base| is_owed(audit, base.worker.workload)) {
+    let repeated_ms: u64 = audit
+        .outcomes()
+        .filter(|(turn, _)| turn.repeats.is_some())
+        .map(|(_, one)| one.took_ms)
+        .sum();
+    if repeated_ms > audit.spent_ms() / REPEATED_ONE_IN
+        || usable(audit).any(|base| is_owed(audit, base.worker.workload))
+    {
         return None;
     }
-    let mut found = audit.turns.iter().zip(earlier).flat_map(|(turn, plan)| {
+    let mut known = BTreeSet::new();
+    let found = audit.turns.iter().zip(earlier).flat_map(|(turn, plan)| {
         turn.outcome.iter().flat_map(|outcome| &outcome.findings).map(move |one| (turn, plan, one))
     });
-    let (turn, plan, finding) = found.find(|(turn, plan, one)| {
+    let due = found.filter(|(turn, plan, one)| {
         let cost = turn.planned_ms + overhead_ms(audit, plan);
-        plan.round.is_some()
-            && !audit
-                .turns
-                .iter()
-                .any(|other| other.repeats.is_some() && other.repeats == one.signature)
+        known.insert(one.signature.clone())
+            && plan.round.is_some()
+            && audit.repetition_of(turn).is_none()
             && cost <= audit.left_ms() / if one.published.is_some() { 10 } else { 2 }
-    })?;
+    });
+    let (turn, plan, finding) = due.min_by_key(|(.., one)| one.published.is_some())?;
     let mut plan = plan.clone();
     plan.round.get_or_insert_default().after = 0;
     let repeats = Some(finding.signature.clone()?);

@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 
 /// The pause in milliseconds between the recovery from a fault of brokers and the next, so that there is something new to lose.
 const GAP_MS: u64 = 50;
+/// The same after a JVM has started, during which the clients were throttled.
+const GAP_AFTER_JVM_MS: u64 = 2_000;
 /// The pauses between the faults of one workload's requests, of which a run has one.
 const REQUEST_GAPS_MS: [u64; 3] = [100, 400, 1_000];
 /// Each lost response of a share group may cost deliveries, and its records cannot be judged for some seconds.
@@ -206,7 +208,12 @@ impl Strikes {
         for &(owner, strike) in &self.of_brokers {
             let partition = rng.random_range(0..plans[owner].worker.topic.partitions);
             let faults = strike.faults(at_ms, self.pace, partition, rng.random());
-            at_ms = layout.add(owner, strike, faults).map_or(at_ms, |end| end + GAP_MS);
+            let gap_ms = if strike.kills() && plans[owner].cluster.driver == "kafka" {
+                GAP_AFTER_JVM_MS
+            } else {
+                GAP_MS
+            };
+            at_ms = layout.add(owner, strike, faults).map_or(at_ms, |end| end + gap_ms);
         }
         for (owner, (part, plan)) in self.parts.iter().zip(&mut *plans).enumerate() {
             layout.hit_requests((owner, part), plan, swarm, rng);

@@ -198,17 +198,14 @@ pub enum Repetition {
 
 impl Repetition {
     fn of(audit: &Audit, finding: &Breach) -> Option<Repetition> {
-        audit.outcomes().find(|(_, one)| one.findings.contains(finding))?.0.round?;
-        let again = audit
+        let (turn, _) = audit
             .outcomes()
-            .find(|(turn, _)| turn.repeats.is_some() && turn.repeats == finding.signature);
-        Some(match again {
-            Some((_, one))
-                if one.findings.iter().any(|other| other.signature == finding.signature) =>
-            {
+            .find(|(turn, one)| turn.round.is_some() && one.findings.contains(finding))?;
+        Some(match audit.repetition_of(turn).and_then(|again| again.outcome.as_ref()) {
+            Some(one) if one.findings.iter().any(|other| other.signature == finding.signature) => {
                 Repetition::Showed
             }
-            Some((_, one)) if one.inconclusive.is_none() => Repetition::DidNotShow,
+            Some(one) if one.inconclusive.is_none() => Repetition::DidNotShow,
             _ => Repetition::NotTried,
         })
     }

@@ -17,11 +17,11 @@ pub(super) const DEFAULT: &str = "default";
 /// Each variable leaves its default in one of this many runs.
 const ONE_IN: u32 = 4;
 
-/// With a single run's eager values, the idle fetches and reconnections of three workloads keep three JVMs busy on two cores.
-const BESIDE_OTHERS: [&[(&str, &str)]; 2] = [
-    &[("fetch.wait.max.ms", "250")],
-    &[("reconnect.backoff.ms", "100"), ("reconnect.backoff.max.ms", "500")],
-];
+/// With a single run's eager values, the idle fetches of three workloads take most of two cores, and their reconnections much of what a
+/// JVM needs to start.
+const PATIENT_FETCHES: &[(&str, &str)] = &[("fetch.wait.max.ms", "250")];
+const PATIENT_RECONNECTS: &[(&str, &str)] =
+    &[("reconnect.backoff.ms", "100"), ("reconnect.backoff.max.ms", "500")];
 
 impl Variable {
     pub(super) fn is_of_brokers(&self) -> bool {
@@ -121,9 +121,8 @@ pub(super) fn adapt(audit: &Audit, plan: &mut RunPlan, workloads: u32) {
         worker.concurrency = worker.concurrency.div_ceil(2).max(6).min(worker.concurrency);
     }
     let properties = worker.client.properties.expose_mut();
-    for related in
-        BESIDE_OTHERS.into_iter().filter(|_| workloads > 1 && plan.cluster.driver == "kafka")
-    {
+    let reconnects = (plan.cluster.driver == "kafka").then_some(PATIENT_RECONNECTS);
+    for related in reconnects.into_iter().chain([PATIENT_FETCHES]).filter(|_| workloads > 1) {
         if !related.iter().any(|(name, _)| properties.contains_key(*name)) {
             properties.extend(related.iter().map(|&(name, value)| (name.into(), value.into())));
         }

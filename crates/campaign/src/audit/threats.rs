@@ -19,6 +19,18 @@ pub(super) fn tolerates_power_loss(plan: &RunPlan) -> bool {
         && !topic.unclean_leader_election
 }
 
+/// Whether this audit can pause a leader until another one takes over. Those of releases up to 0.4.0 did not set out to.
+fn can_depose(audit: &Audit) -> bool {
+    let pause = FaultKind::Pause.into();
+    audit.shows_recovery
+        && audit.bases.iter().all(|base| base.worker.topic.replication_factor > 1)
+        && audit.faults.as_ref().is_none_or(|only| only.contains(&pause))
+        && audit
+            .survey
+            .as_ref()
+            .is_none_or(|survey| survey.nodes > 1 && survey.possible.contains(&pause))
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Threat {
     Crash,
@@ -28,6 +40,8 @@ pub(super) enum Threat {
     CoordinatorCrash,
     /// A crash, or anything else that stops a broker for a while.
     Outage,
+    /// Unlike one that was killed, it still takes itself for the leader when it wakes.
+    PausedLeader,
     LostAnswer(Api),
     Late(Api),
     /// The only replica that is still in sync loses what it had not flushed.
@@ -40,12 +54,13 @@ impl Threat {
     pub(super) fn to(promise: Promise, audit: &Audit) -> &'static [Threat] {
         use Threat::{
             Cleaning, CoordinatorCrash, Crash, CrashBeforeAnswer, Late, LostAnswer, Outage,
-            PowerLoss,
+            PausedLeader, PowerLoss,
         };
         match promise {
             Promise::Durability if audit.bases.iter().any(tolerates_power_loss) => {
                 &[Crash, PowerLoss]
             }
+            Promise::Offsets if can_depose(audit) => &[Crash, PausedLeader],
             Promise::Compaction => &[Crash, Cleaning],
             Promise::Durability
             | Promise::Offsets
@@ -105,6 +120,7 @@ impl Threat {
                 ..Strike::plain(FaultKind::Kill, Target::Involved)
             },
             Threat::CoordinatorCrash => Strike::plain(FaultKind::Kill, Target::Coordinator),
+            Threat::PausedLeader => Strike::plain(FaultKind::Pause, Target::Leader),
             Threat::PowerLoss => Strike {
                 state: State::FollowersOut,
                 brief: true,
@@ -133,6 +149,7 @@ impl Threat {
                     || long.any(|one| one.action.injection().is_some_and(FaultKind::takes_down))
             }
             Threat::PowerLoss => outcome.struck.iter().any(|one| one.state == State::FollowersOut),
+            Threat::PausedLeader => outcome.struck.iter().any(|one| Some(*one) == self.strike()),
             Threat::Cleaning => outcome.removed > 0,
             Threat::LostAnswer(api) => hit(FaultKind::DropResponse, api),
             Threat::Late(api) => hit(FaultKind::LateRequest, api),
@@ -148,6 +165,7 @@ impl std::fmt::Display for Threat {
             Threat::CoordinatorCrash => f.write_str("a killed group coordinator"),
             Threat::Outage => f.write_str("a broker outage"),
             Threat::PowerLoss => f.write_str("a power loss of the last in-sync replica"),
+            Threat::PausedLeader => f.write_str("a paused leader"),
             Threat::Cleaning => f.write_str("log cleaning"),
             Threat::LostAnswer(api) => write!(f, "a lost {api:?} response"),
             Threat::Late(api) => write!(f, "a late {api:?}"),

@@ -104,8 +104,6 @@ pub fn base_config(bootstrap: &str, settings: &ClientSettings) -> ClientConfig {
         .set("topic.metadata.refresh.interval.ms", "5000")
         .set("topic.metadata.refresh.fast.interval.ms", "50")
         .set("allow.auto.create.topics", "false")
-        // When all brokers are down, librdkafka 2.16 would drop them and bootstrap anew, after which a transaction may hang.
-        .set("metadata.recovery.strategy", "none")
         // Clients' own metrics (KIP-714) are histograms of some 100 KB for each broker of each client, and clients come
         // and go with every fault.
         .set("enable.metrics.push", "false");

@@ -46,6 +46,9 @@ impl LocalPair {
                 .set("transaction.timeout.ms", transactional.timeout_ms.to_string())
                 .set("acks", "all")
                 .set("enable.idempotence", "true");
+            // When all brokers are down, librdkafka 2.16 would drop them and bootstrap anew, after which a transaction may hang. Other
+            // clients need that: metadata in which all brokers are fenced makes them forget every address.
+            set_default(&mut producer, "metadata.recovery.strategy", "none");
         }
         set_default(&mut producer, "acks", &settings.acks.to_string());
         set_default(&mut producer, "enable.idempotence", &settings.idempotence.to_string());

@@ -179,6 +179,27 @@ fn a_finding_is_repeated_alone_once_and_its_cause_is_not_provoked_again() {
 }
 
 #[test]
+fn one_repetition_serves_all_findings_of_its_run_and_the_search_goes_on_between_two() {
+    let (audit, _) =
+        play(begun_as(&lasting(20), "", 1).unwrap(), &survey(), |workload, outcome| {
+            outcome.findings =
+                ["a", "b"].map(|name| finding(&format!("{name}-{}", workload.as_str()))).into();
+        });
+    let repeated = Vec::from_iter(
+        audit.turns.iter().filter(|turn| turn.repeats.is_some()).map(|turn| turn.round.unwrap()),
+    );
+    assert!(
+        repeated.len() > 1 && repeated.windows(2).all(|pair| pair[1] > pair[0] + 3),
+        "{repeated:?}"
+    );
+    let shown = scorecard(audit)
+        .findings
+        .into_iter()
+        .filter(|one| one.repetition == Some(Repetition::Showed));
+    assert_eq!(shown.count(), 2 * repeated.len());
+}
+
+#[test]
 fn a_fault_that_hits_several_runs_counts_once() {
     let (audit, plans) = played("", 1, &survey(), |_, _| ());
     let own = |plan: &RunPlan| {

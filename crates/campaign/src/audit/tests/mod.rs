@@ -134,6 +134,17 @@ fn producers_are_idempotent_where_the_cluster_serves_that_or_the_user_insists() 
 }
 
 #[test]
+fn offsets_are_kept_only_after_a_paused_leader_if_there_can_be_one() {
+    let without_pause = |settings| {
+        let (audit, _) = played(settings, 1, &survey(), |_, outcome| {
+            outcome.struck.retain(|one| one.action != FaultType::Pause)
+        });
+        standing(&scorecard(audit), Promise::Offsets)
+    };
+    assert_eq!(["", "nodes = 1"].map(without_pause), [Standing::NotTested, Standing::Kept]);
+}
+
+#[test]
 fn every_run_of_an_upgrade_upgrades() {
     let (_, plans) = played(
         "cluster = 'kafka'\ncluster_version = '3.9.2'\nupgrade_to = '4.4.0'",
