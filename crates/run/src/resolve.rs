@@ -131,10 +131,8 @@ impl Settings {
     }
 
     fn plan(&self, driver: &str, seed: u64) -> Result<RunPlan, String> {
-        let seconds = Duration::from_secs;
-        let time_limit = self
-            .time_limit
-            .map_or(seconds(if self.upgrade_to.is_some() { 90 } else { 30 }), |span| span.0);
+        let usual = Duration::from_secs(if self.upgrade_to.is_some() { 90 } else { 30 });
+        let time_limit = self.time_limit.map_or(usual, |span| span.0);
         let mut cluster = self.cluster(driver)?;
         let timing = Timing::of(&cluster).over(time_limit);
         let workload = self.workload.unwrap_or(Workload::Queue);

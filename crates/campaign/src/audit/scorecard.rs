@@ -528,6 +528,14 @@ fn broken_by(audit: &Audit, promise: Promise, first: &Breach) -> String {
     format!("By {names}, in {runs}{}: {harm}.", if all.len() > 1 { ". In one" } else { "" })
 }
 
+/// Why a cluster cannot keep this promise if its producers get no ids, and what that has cost.
+fn without_idempotence(audit: &Audit, promise: Promise, duplicated: u64) -> Option<String> {
+    (promise == Promise::NoDuplicates && audit.survey.as_ref()?.lacks_idempotence).then(|| {
+        let copies = counted(duplicated, "record was", "records were");
+        format!("The cluster does not serve InitProducerId. {copies} duplicated.")
+    })
+}
+
 fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let tried =
         || audit.outcomes().filter(|(turn, _)| tries(turn.workload, promise)).map(|(_, one)| one);
@@ -550,14 +558,8 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
         (Standing::Broken, Some(broken_by(audit, promise, breach)))
     } else if let Some(other) = undermined_by(audit, promise) {
         (Standing::NotTested, Some(format!("It rests on {}, which was broken.", other.name())))
-    } else if promise == Promise::NoDuplicates
-        && audit.survey.as_ref().is_some_and(|survey| survey.lacks_idempotence)
-    {
-        let copies = counted(harm.0, "record was", "records were");
-        (
-            Standing::NotSupported,
-            Some(format!("The cluster does not serve InitProducerId. {copies} duplicated.")),
-        )
+    } else if let Some(why) = without_idempotence(audit, promise, harm.0) {
+        (Standing::NotSupported, Some(why))
     } else if harm.0 > 0 {
         let rule =
             rule.map_or("No rule of this configuration forbids these cases.", String::as_str);
