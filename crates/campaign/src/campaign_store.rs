@@ -510,20 +510,6 @@ impl CampaignStore {
         Ok(write_json(&self.path(&campaign.id)?.join("plans.json"), &plans)?)
     }
 
-    /// The plans of all rounds that the cluster of an audit's run has had up to its own, but for that run. `None` if no audit has it.
-    pub fn rounds_of(&self, run: &RunId) -> Option<Vec<Vec<RunPlan>>> {
-        let is_it = |one: &CampaignRun| one.run.as_ref() == Some(&run.to_string());
-        let (index, campaign) = self
-            .list()
-            .into_iter()
-            .find_map(|one| Some((one.runs.iter().position(is_it)?, one)))?;
-        let plans = self.plans(&campaign.id).ok()?;
-        let others = |runs: std::ops::Range<usize>| {
-            runs.filter(|at| *at != index).filter_map(|at| plans.get(at).cloned()).collect()
-        };
-        Some(campaign.audit?.rounds_up_to(index).into_iter().map(others).collect())
-    }
-
     /// Saves its progress. Only the executor does.
     pub(crate) fn save(&self, campaign: &Campaign) -> Result<(), CampaignStoreError> {
         Ok(write_json(&self.path(&campaign.id)?.join("campaign.json"), campaign)?)

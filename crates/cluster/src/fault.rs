@@ -1,6 +1,6 @@
 //! The settings of faults and their observed effects.
 
-use crate::proxy::ClientId;
+use crate::client_id::ClientId;
 pub use perjury_history::{FaultDomain, FaultType as FaultKind};
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -24,6 +24,7 @@
 //! - There is no randomness here: the caller passes random choices as numbers.
 //! - Every wait has a bound.
 
+mod client_id;
 mod clock;
 mod cluster;
 mod cluster_faults;

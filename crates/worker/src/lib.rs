@@ -30,6 +30,7 @@ pub mod seam;
 mod segments;
 mod sends;
 pub mod session;
+mod traffic;
 pub mod transaction_ops;
 pub mod transactions;
 pub mod workloads;

@@ -4,9 +4,11 @@
 
 mod behaviour;
 pub mod blind;
+mod breach;
 pub(crate) mod markdown;
 mod outcome;
 pub mod real;
+mod replay;
 mod rounds;
 mod schedule;
 mod scorecard;
@@ -19,8 +21,9 @@ mod threats;
 mod timers;
 mod written;
 
+pub use breach::{Breach, Repetition};
 pub use markdown::markdown;
-pub use scorecard::{Breach, Effort, Repetition, Row, SCORECARD_SCHEMA, Scorecard, Standing};
+pub use scorecard::{Effort, Row, SCORECARD_SCHEMA, Scorecard, Standing};
 pub use search::{Choice, Search};
 
 use crate::matrix::Resolved;

@@ -1,7 +1,7 @@
 //! What one run of an audit has shown. It is kept with the campaign, so a scorecard outlives the runs that are pruned.
 
 use super::Turn;
-use super::scorecard::Breach;
+use super::breach::Breach;
 use super::strike::Strike;
 use perjury_checker::finding::Finding;
 use perjury_checker::{Judgement, Report};

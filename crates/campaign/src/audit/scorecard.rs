@@ -1,6 +1,7 @@
 //! The result of an audit: one row for each promise.
 
 use super::Audit;
+use super::breach::{Breach, Repetition};
 use super::outcome::{Outcome, faults_of};
 use super::search::Search;
 use super::strike::Strike;
@@ -14,7 +15,7 @@ use perjury_run::promises::{Promise, tries};
 use perjury_worker::plan::Inherited;
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -146,97 +147,6 @@ impl std::fmt::Display for Effort {
         let (runs, faults) =
             (counted(self.runs, "run", "runs"), counted(self.faults, "fault", "faults"));
         write!(f, "{runs}, {faults}{aimed}, {}", counted(self.records, "record", "records"))
-    }
-}
-
-/// A violation of a promise.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Breach {
-    /// The run, `<name>/<time>`.
-    pub run: String,
-    /// The anomaly's name.
-    pub anomaly: String,
-    /// The same in plain words.
-    pub title: String,
-    /// What its finding did, such as `4 deleted keys came back`.
-    #[serde(default)]
-    pub harm: Option<String>,
-    /// How many cases the run has.
-    pub cases: u64,
-    /// The first case.
-    pub example: Option<String>,
-    /// The cause, if the run proves one.
-    pub cause: Option<String>,
-    /// The signature of its finding.
-    #[serde(default)]
-    pub signature: Option<String>,
-    /// The published bug that has this cause: whose it is, its link and the remedy.
-    #[serde(default)]
-    pub published: Option<String>,
-    /// Who is at fault, if the cause is proved: `broker`, `client`, `protocol` or `configuration`.
-    #[serde(default)]
-    pub party: Option<String>,
-    /// How long the audit had taken by the end of that run, in milliseconds.
-    #[serde(default)]
-    pub found_after_ms: Option<u64>,
-    /// What became of repeating that run alone. Only the findings of runs in rounds have it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub repetition: Option<Repetition>,
-}
-
-/// Whether a finding shows when its run is repeated alone on a new cluster.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Repetition {
-    /// It showed again.
-    Showed,
-    /// It did not.
-    DidNotShow,
-    /// There was no time to try.
-    NotTried,
-}
-
-impl Repetition {
-    fn of(audit: &Audit, finding: &Breach) -> Option<Repetition> {
-        let (turn, _) = audit
-            .outcomes()
-            .find(|(turn, one)| turn.round.is_some() && one.findings.contains(finding))?;
-        Some(match audit.repetition_of(turn).and_then(|again| again.outcome.as_ref()) {
-            Some(one) if one.findings.iter().any(|other| other.signature == finding.signature) => {
-                Repetition::Showed
-            }
-            Some(one) if one.inconclusive.is_none() => Repetition::DidNotShow,
-            _ => Repetition::NotTried,
-        })
-    }
-
-    /// As a sentence, unless there is nothing to say.
-    #[must_use]
-    pub fn sentence(self) -> Option<&'static str> {
-        match self {
-            Repetition::Showed => Some("It showed again when its run was repeated alone."),
-            Repetition::DidNotShow => Some("It did not show when its run was repeated alone."),
-            Repetition::NotTried => None,
-        }
-    }
-
-    /// The command that repeats the finding, without its run.
-    #[must_use]
-    pub fn command(self) -> &'static str {
-        if self == Repetition::Showed { "perjury replay" } else { "perjury replay --rounds" }
-    }
-}
-
-impl Breach {
-    /// Its title, and who is at fault.
-    #[must_use]
-    pub fn heading(&self) -> String {
-        let title = capital(self.harm.as_ref().unwrap_or(&self.title));
-        match &self.party {
-            Some(party) => format!("{title} (at fault: the {party})"),
-            None if self.cause.is_none() => format!("{title} (unexplained)"),
-            None => title,
-        }
     }
 }
 

@@ -1,8 +1,8 @@
 //! Kafka's frames: a length, and then a header that says which API, version and request it is.
 
+use crate::client_id::ClientId;
 use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::messages::ApiKey;
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
@@ -20,24 +20,6 @@ pub(super) struct RequestHead {
     pub(super) version: i16,
     pub(super) correlation: i32,
     pub(super) client: ClientId,
-}
-
-/// A `client.id`, as a digest that is cheap to copy and to compare.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClientId(u64);
-
-impl ClientId {
-    /// That of the clients with this id.
-    #[must_use]
-    pub fn of(name: &[u8]) -> Self {
-        ClientId(BuildHasherDefault::<DefaultHasher>::default().hash_one(name))
-    }
-
-    /// Reads the string that follows the correlation id. One that is null or cut off counts as empty.
-    fn read(mut rest: Bytes) -> Self {
-        let length = rest.try_get_i16().ok().and_then(|length| usize::try_from(length).ok());
-        ClientId::of(length.and_then(|length| rest.get(..length)).unwrap_or_default())
-    }
 }
 
 /// A frame with its length, as it came.

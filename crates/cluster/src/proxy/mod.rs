@@ -20,8 +20,9 @@ mod store;
 mod tap;
 mod tripwire;
 
+pub use crate::client_id::ClientId;
 pub(crate) use faults::FrameFaults;
-pub use frame::{ClientId, api_number};
+pub use frame::api_number;
 pub use link::{Link, LinkConditions, LinkCounts};
 pub use rules::{Direction, FrameAction, FrameRule};
 pub(crate) use store::StoreLinks;

@@ -1,6 +1,7 @@
 //! What a link does to frames of one API.
 
-use super::frame::{ClientId, RequestHead};
+use super::frame::RequestHead;
+use crate::client_id::ClientId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! A tap: somebody who reads the requests of a proxy's clients, and decides the fate of each.
 
-use super::frame::ClientId;
+use crate::client_id::ClientId;
 use crate::node::NodeId;
 use async_trait::async_trait;
 use perjury_history::wire::Request;

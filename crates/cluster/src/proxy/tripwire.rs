@@ -1,7 +1,7 @@
 //! The tap of a run whose faults fire on requests.
 
-use super::frame::ClientId;
 use super::tap::{Fate, Passage, Tap};
+use crate::client_id::ClientId;
 use crate::node::NodeId;
 use crate::trigger::Trigger;
 use async_trait::async_trait;
