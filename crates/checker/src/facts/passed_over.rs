@@ -8,7 +8,8 @@
 //! - otherwise *stale*: its send was acknowledged before the poll was invoked;
 //! - otherwise *resurrected*: an ok operation that was invoked after a poll had skipped it read it.
 //!
-//! Only the picked value of an offset counts, and only if it appears nowhere else and cannot legally be gone (see `facts::removals`). Of
+//! Only the picked value of an offset counts, and in the final read also the one acknowledged last; and only if it appears nowhere else
+//! and cannot legally be gone (see `facts::removals`). Of
 //! all gaps over an offset, the witness is the one invoked last (truncated, stale) or ended first (resurrected). One sweep over the gaps
 //! finds both and assigns each offset once.
 
@@ -97,7 +98,20 @@ fn collect(
     let ended_first = cover(key.len(), timed.iter().map(|(_, gap)| *gap));
     timed.sort_unstable_by_key(|(invoked, gap)| (std::cmp::Reverse(*invoked), gap.row));
     let invoked_last = cover(key.len(), timed.iter().map(|(_, gap)| *gap));
-    for (place, slot) in (0u32..).zip(key.picked()) {
+    // A loss leaves no hole, so it must not stand in for the record that has had the offset since. Other polls may hold what they fetched
+    // before the loss.
+    let begin = ctx.around.final_read.as_ref().map(|read| read.begin);
+    let successors = key.conflicts().filter_map(|(place, slots)| {
+        let newest = slots
+            .iter()
+            .map(|slot| Slot(*slot))
+            .filter(|slot| key.first_and_last(*slot) == Some((place, place)))
+            .max_by_key(|slot| {
+                key.first_read(*slot).and(key.writer(*slot).filter(|row| ctx.is_ok(*row)))
+            })?;
+        (begin? < invoked_last[place as usize] as usize).then_some((place, newest))
+    });
+    for (place, slot) in (0u32..).zip(key.picked()).chain(successors) {
         let (last, first) = (invoked_last[place as usize], ended_first[place as usize]);
         let alone = key.first_and_last(slot) == Some((place, place));
         let read = key.first_read(slot).is_some() && ctx.was_committed(key, slot);

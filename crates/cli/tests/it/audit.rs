@@ -285,6 +285,8 @@ fn a_blind_calibration_names_what_each_audit_found() {
         "--blind",
         "--bugs",
         "batch-cut",
+        "--seed",
+        "1",
         "--clean",
         "0",
         "--store",

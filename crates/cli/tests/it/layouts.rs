@@ -8,7 +8,7 @@ use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 
 const PERJURY: &str = env!("CARGO_BIN_EXE_perjury");
-const LIGHT: [&str; 4] = ["--rate", "100", "--concurrency", "4"];
+const LIGHT: [&str; 4] = ["--rate", "200", "--concurrency", "4"];
 
 /// A command `run` for a cluster of so many nodes.
 fn broker(nodes: u32) -> String {
@@ -37,7 +37,7 @@ fn nodes_find_each_other_and_keep_their_data_across_a_kill() {
     let folder = tempfile::tempdir().unwrap();
     let layout = foreground(folder.path(), "", &broker(3), 3);
     let args =
-        ["--cluster", "command", "--layout", &layout, "--schedule", "kill all at 1s for 500ms"];
+        ["--cluster", "command", "--layout", &layout, "--schedule", "kill all at 2s for 500ms"];
     kept(1, 5, &[&args[..], &LIGHT].concat(), |store, ran| {
         assert_eq!(ran.report["coverage"]["faults_witnessed"], 1);
         assert!(latest(store).join("nodes/3/data").read_dir().unwrap().next().is_some());

@@ -119,7 +119,7 @@ impl Connection<'_> {
         while let Some(frame) = reader.next().await? {
             self.state.count_in(Direction::Up);
             let mut outgoing = self.outgoing(frame);
-            let head = outgoing.frame.request_head().filter(|_| !self.state.opaque);
+            let head = (!self.state.opaque).then(|| outgoing.frame.request_head()).flatten();
             let Some(head) = head else {
                 up.send(outgoing).await.map_err(ended)?;
                 continue;

@@ -81,10 +81,9 @@ pub(crate) async fn validate(
     let checked = tokio::task::spawn_blocking(move || match resolve(&state, &plan) {
         Ok((plan, runs)) => {
             let total = runs.len();
-            let takes = |r: &Resolved| {
-                r.audit.as_ref().map_or(r.plan.expected_ms(), |audit| audit.time_limit_ms())
-            };
-            let expected_ms = runs.iter().map(takes).sum();
+            let of_audit = runs.iter().find_map(|r| Some(r.audit.as_ref()?.time_limit_ms()));
+            let expected_ms =
+                of_audit.unwrap_or_else(|| runs.iter().map(|r| r.plan.expected_ms()).sum());
             let line = |r: Resolved| PlannedRun { name: r.name, summary: r.summary, seed: r.seed };
             let runs = runs.into_iter().take(RUNS_NAMED).map(line).collect();
             Checked {

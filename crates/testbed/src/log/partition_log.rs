@@ -191,8 +191,8 @@ impl PartitionLog {
         {
             records::corrupt(&mut stamped);
         }
-        // The one switch of Bug::BatchCut.
-        if switches.cut_batch(header.records) {
+        // The one switch of Bug::BatchCut. Compressed records are not unpacked here, so cutting would make their batch unreadable.
+        if switches.cut_batch(header.records) && !header.is_compressed() {
             stamped = records::retain(&stamped, |record| record.offset != last_offset);
             header = batch::check(&stamped).map_err(io::Error::other)?;
         }
