@@ -318,9 +318,12 @@ impl Audit {
     /// How long its present round may take. The first has the time that its cluster needs, however short the audit is.
     pub(crate) fn patience(&self) -> Duration {
         let first = self.bases.first().filter(|_| self.outcomes().all(|(turn, _)| turn.is_survey));
-        let least = first
-            .zip(self.turns.last())
-            .map(|(base, turn)| base.cluster.formation_limit_ms + turn.planned_ms);
+        // A survey has shown how long that is.
+        let forming = |base: &RunPlan| {
+            if self.survey.is_some() { self.spent_ms() } else { base.cluster.formation_limit_ms }
+        };
+        let least =
+            first.zip(self.turns.last()).map(|(base, turn)| forming(base) + turn.planned_ms);
         Duration::from_millis(self.left_ms().max(least.unwrap_or(0)))
             + GRACE.max(Duration::from_millis(self.time_limit_ms / 10))
     }

@@ -9,6 +9,7 @@ use perjury_history::{History, Maintenance};
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::catalogue::published::{Published, party};
 use perjury_report::harm::{self, Harm};
+use perjury_report::words::counted;
 use perjury_run::promises::{Promise, broken_by, tries};
 use perjury_store::RunDir;
 use perjury_worker::plan::Workload;
@@ -126,11 +127,7 @@ impl Outcome {
             struck,
             longest_gap_ms: report.availability.longest_gap_ms,
             findings: all.iter().map(|(one, _)| one.clone()).collect(),
-            broken: all
-                .iter()
-                .rev()
-                .flat_map(|(one, promises)| promises.iter().map(|promise| (*promise, one.clone())))
-                .collect(),
+            broken: by_promise(&report, &all),
             exceptions: Some(logged.map(|one| one.signature.clone()).collect()),
             unexercised: unexercised(history, &report),
             unpromised: Promise::ALL.into_iter().filter_map(rule_of).collect(),
@@ -139,6 +136,27 @@ impl Outcome {
             removed: fates.removed,
         }
     }
+}
+
+/// The first of these findings that broke each promise. Under durability its harm is what it lost, whatever else it did.
+fn by_promise(report: &Report, all: &[(Breach, Vec<Promise>)]) -> BTreeMap<Promise, Breach> {
+    let each = all
+        .iter()
+        .rev()
+        .flat_map(|(one, promises)| promises.iter().map(|promise| (*promise, one.clone())));
+    let mut broken = BTreeMap::from_iter(each);
+    if let Some(breach) = broken.get_mut(&Promise::Durability)
+        && let Some(finding) =
+            report.findings.iter().find(|one| Some(&one.signature) == breach.signature.as_ref())
+        && let Some(harm) = Harm::of(report, finding).filter(|harm| harm.records_lost > 0)
+    {
+        breach.harm = Some(counted(
+            harm.records_lost,
+            "acknowledged record lost",
+            "acknowledged records lost",
+        ));
+    }
+    broken
 }
 
 pub(super) fn history_of(dir: &RunDir) -> Option<History> {
@@ -232,6 +250,16 @@ mod tests {
         AtomicTransactions, CommittedOffsets, Compaction, Durability, ExactlyOnce, Isolation,
     };
     use std::collections::BTreeSet;
+
+    #[test]
+    fn the_row_of_durability_counts_lost_records() {
+        let text = String::from_iter(recording("k36-txn").iter().map(|row| format!("{row}\n")));
+        let history = perjury_history::formats::read_any(text.as_bytes(), "h.jsonl", None).unwrap();
+        let report = perjury_run::CheckConfig::default().check(&history);
+        let broken = by_promise(&report, &breaches("a/1", &report, Workload::Txn, 0));
+        assert_eq!(broken[&Durability].harm.as_deref(), Some("1 acknowledged record lost"));
+        assert_ne!(broken[&Durability].harm, broken[&AtomicTransactions].harm);
+    }
 
     #[test]
     fn the_bugs_of_apache_kafka_break_their_own_promises() {

@@ -145,6 +145,17 @@ fn offsets_are_kept_only_after_a_paused_leader_if_there_can_be_one() {
 }
 
 #[test]
+fn after_its_survey_a_hanging_cluster_is_given_up_at_the_time_limit() {
+    let (mut audit, plans) =
+        begun_as(&lasting(1), "cluster = 'command'\nlayout = 'nodes.toml'", 1).unwrap();
+    assert!(audit.patience() > Duration::from_secs(120));
+    audit.turns[0].outcome = Some(Outcome { took_ms: 5_000, operations: 1, ..Outcome::default() });
+    audit.adopt(survey());
+    assert!(!audit.next(&plans).is_empty());
+    assert_eq!(audit.patience(), Duration::from_secs(55) + GRACE);
+}
+
+#[test]
 fn every_run_of_an_upgrade_upgrades() {
     let (_, plans) = played(
         "cluster = 'kafka'\ncluster_version = '3.9.2'\nupgrade_to = '4.4.0'",
