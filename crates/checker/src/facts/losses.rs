@@ -253,10 +253,16 @@ impl Reads<'_> {
             .filter(|by| *by != NONE)
             .map(|by| by as usize);
         // An earlier poll may have seen a log that was cut since.
+        // Even if nothing allowed that cut, the poll says nothing about a record that came and was deleted afterwards.
         let is_earlier = |by: usize| {
             (ctx.began(by) < writer && ctx.may_be_cut(Some(id), writer))
-                // Even if nothing allowed that cut, the poll says nothing about a record that came and was deleted afterwards.
-                || (by < ctx.began(writer) && ctx.may_be_gone(id, slot, None) && ctx.around.nodes.has_truncated(&ctx.key(id), key.offset_at(first), by..writer))
+                || (by < ctx.began(writer)
+                    && ctx.may_be_gone(id, slot, None)
+                    && ctx.around.nodes.has_truncated(
+                        &ctx.key(id),
+                        key.offset_at(first),
+                        by..writer,
+                    ))
         };
         let missed = polls.find(|by| !is_earlier(*by) && !ctx.may_be_gone(id, slot, Some(*by)))?;
         Some(Lost { missed: Some(missed), ..lost })
