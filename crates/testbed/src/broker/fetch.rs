@@ -46,7 +46,14 @@ impl Look {
 }
 
 /// Responds when there is enough data, or the time is up.
-pub(super) async fn handle(context: Arc<Context>, request: FetchRequest, answer: Answer) -> Reply {
+pub(super) async fn handle(
+    context: Arc<Context>,
+    mut request: FetchRequest,
+    answer: Answer,
+) -> Reply {
+    if let Err(error) = context.fetch_sessions.lock().complete(&mut request) {
+        return answer.with(&FetchResponse::default().with_error_code(error.code()));
+    }
     let max_wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
     let deadline = Instant::now() + max_wait.min(MAX_WAIT);
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or(0);
@@ -80,7 +87,8 @@ pub(super) async fn handle(context: Arc<Context>, request: FetchRequest, answer:
         tokio::time::sleep(delay).await;
     }
     note_sent_watermarks(&context, &request, &look.topics);
-    answer.with(&FetchResponse::default().with_responses(look.topics))
+    let response = context.fetch_sessions.lock().respond(&request, look.topics);
+    answer.with(&response)
 }
 
 fn subscribe(context: &Context, request: &FetchRequest) -> Vec<watch::Receiver<Progress>> {
@@ -106,7 +114,7 @@ fn look(context: &Context, request: &FetchRequest) -> Look {
                 .with_records(Some(Bytes::new()));
             match result {
                 Ok(mut fetched) => {
-                    // A batch is always whole; only the first may exceed what was asked for.
+                    // Only the first batch may exceed what was asked for.
                     if look.bytes > 0 && fetched.records.len() > room {
                         fetched.records = Bytes::new();
                     }

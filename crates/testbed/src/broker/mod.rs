@@ -8,6 +8,7 @@ mod admin;
 mod configs;
 mod dispatch;
 mod fetch;
+mod fetch_sessions;
 mod group_admin;
 mod groups;
 mod metadata;
@@ -49,6 +50,7 @@ pub(crate) struct Context {
     replicas: Arc<ReplicaManager>,
     switches: Arc<Switches>,
     coordinators: Arc<Coordinators>,
+    fetch_sessions: parking_lot::Mutex<fetch_sessions::Sessions>,
     /// Counts produce requests, for the bug that swallows some of their answers.
     produce_requests: AtomicU64,
     /// Counts EndTxn requests, for the bug that delays some of them.
@@ -84,6 +86,7 @@ pub(crate) async fn serve(
     let coordinators =
         Coordinators::start(Arc::clone(&plane), Arc::clone(&replicas), Arc::clone(&switches));
     let context = Arc::new(Context {
+        fetch_sessions: parking_lot::Mutex::default(),
         plane,
         replicas,
         switches,

@@ -106,15 +106,15 @@ fn results(
     topics.into_iter().map(one).collect()
 }
 
-/// Answers AddPartitionsToTxn: from clients up to version 3, from other brokers, which only verify,
-/// in version 4.
+/// Answers AddPartitionsToTxn: up to version 3 for one transaction, and in version 4 for several.
+/// Brokers use that to verify.
 pub(super) async fn add_partitions(
     context: Arc<Context>,
     request: AddPartitionsToTxnRequest,
     answer: Answer,
 ) -> Reply {
     if answer.version >= 4 {
-        return verify(context, request, answer).await;
+        return add_or_verify(context, request, answer).await;
     }
     let producer = Producer {
         transactional_id: request.v3_and_below_transactional_id.to_string(),
@@ -144,7 +144,7 @@ pub(super) async fn add_partitions(
     answer.with(&response)
 }
 
-async fn verify(
+async fn add_or_verify(
     context: Arc<Context>,
     request: AddPartitionsToTxnRequest,
     answer: Answer,
@@ -157,17 +157,22 @@ async fn verify(
             epoch: transaction.producer_epoch,
             connection: answer.connection,
         };
-        let mut result = Ok(());
-        for place in places(&transaction.topics) {
-            result = match result {
-                Ok(()) if transaction.verify_only => {
-                    context.coordinators.verify_partition(&producer, &place).await
+        let (wanted, image) = (places(&transaction.topics), context.plane.image());
+        let code = if transaction.verify_only {
+            let mut result = Ok(());
+            for place in &wanted {
+                if result.is_ok() {
+                    result = context.coordinators.verify_partition(&producer, place).await;
                 }
-                Ok(()) => Err(ResponseError::InvalidRequest),
-                error => error,
-            };
-        }
-        let code = code(result);
+            }
+            code(result)
+        } else if wanted.iter().all(|(topic, index)| image.partition(topic, *index).is_some()) {
+            let result = context.coordinators.add_partitions(&producer, wanted).await;
+            let Some(code) = outcome(result, answer.version) else { return Reply::Close };
+            code
+        } else {
+            ResponseError::UnknownTopicOrPartition.code()
+        };
         answers.push(
             AddPartitionsToTxnResult::default()
                 .with_transactional_id(transaction.transactional_id)

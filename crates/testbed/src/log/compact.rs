@@ -2,15 +2,14 @@
 //! while.
 //!
 //! Simpler than Apache Kafka's cleaner: closed segments are rewritten in place, and batches keep their headers when all
-//! their records are removed, so offsets, producers and transactions stay as they are. A compressed batch that loses
-//! records is stored without compression.
+//! their records are removed, so offsets, producers and transactions stay as they are.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 
 use super::batch::{self, BatchHeader};
-use super::codec::opened;
+use super::codec::{closed, opened};
 use super::records::{RecordView, batches, records, retain};
 use super::segment::Segment;
 use super::transactions::TransactionIndex;
@@ -84,7 +83,7 @@ fn rewrite(
         if header.is_control() || records(&open).iter().all(stays) {
             rewritten.extend_from_slice(batch);
         } else {
-            rewritten.extend(retain(&open, stays));
+            rewritten.extend(closed(retain(&open, stays), &header));
             is_changed = true;
         }
     }

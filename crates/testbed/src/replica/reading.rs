@@ -91,7 +91,15 @@ impl Partition {
         // The one switch of Bug::IndexMixup.
         let small = self.switches.mixed_up_index();
         let max_bytes = small.map_or(max_bytes, |small| small.min(max_bytes));
-        let records = state.log.read_by_index(offset, bound, max_bytes, small.is_some())?;
+        let mut records = state.log.read_by_index(offset, bound, max_bytes, small.is_some())?;
+        // Kafka sends a slice of its file, which may end inside a batch.
+        let room = max_bytes.saturating_sub(records.len());
+        if let Some((last, _)) = crate::log::records::batches(&records).pop().filter(|_| room > 0) {
+            let next = state.log.read(last.next_offset(), bound, 0)?;
+            if next.len() > room {
+                records = [&records, &next[..room]].concat().into();
+            }
+        }
         let aborted = if isolation == Isolation::ReadCommitted {
             state.log.transactions.aborted_in(offset, bound)
         } else {
