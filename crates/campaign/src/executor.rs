@@ -21,8 +21,8 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(90);
 /// How many of its last lines are kept to say why it failed.
 const LINES_KEPT: usize = 20;
 
-/// What begins a line for the child that has a release of Apache Kafka instead of runs.
-pub const INSTALL_KAFKA: &str = "install ";
+/// What begins a line for the child that has something to install instead of runs.
+pub const INSTALL: &str = "install ";
 
 /// Executes one run in a directory that holds its `plan.json`.
 #[async_trait]
@@ -45,8 +45,8 @@ pub trait Executor: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Does what a release of Apache Kafka needs once on a machine. If that fails, the first run that needs it says why.
-    async fn install_kafka(&self, _version: &str, _stop: &CancellationToken) {}
+    /// Installs a release of Apache Kafka or of a client library. If that fails, the first run that needs it says why.
+    async fn install(&self, _name: &str, _stop: &CancellationToken) {}
 
     /// Ends whatever the last round has left running.
     async fn rest(&self) {}
@@ -144,9 +144,9 @@ impl Executor for ProcessExecutor {
         self.ask(&Vec::from_iter(dirs.iter().map(|dir| dir.id().to_string())).join(" "), stop).await
     }
 
-    async fn install_kafka(&self, version: &str, stop: &CancellationToken) {
-        if let Err(why) = self.ask(&format!("{INSTALL_KAFKA}{version}"), stop).await {
-            tracing::debug!(why, "Apache Kafka is not installed in advance");
+    async fn install(&self, name: &str, stop: &CancellationToken) {
+        if let Err(why) = self.ask(&format!("{INSTALL}{name}"), stop).await {
+            tracing::debug!(why, name, "it is not installed in advance");
         }
     }
 

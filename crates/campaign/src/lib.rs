@@ -21,7 +21,7 @@ pub use campaign_store::{
 };
 pub use deleted_runs::trend;
 pub use examples::{EXAMPLE_PLANS, ExamplePlan};
-pub use executor::{Executor, INSTALL_KAFKA, ProcessExecutor};
+pub use executor::{Executor, INSTALL, ProcessExecutor};
 pub use matrix::{
     CampaignPlan, Matrix, PLAN_BYTES_MAX, PlanError, PlanLookup, RUNS_MAX, Resolved, Seeds,
     parse as parse_plan, plan_schema, resolve as resolve_plan,

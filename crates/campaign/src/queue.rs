@@ -248,8 +248,8 @@ impl Queue {
         runs: &[usize],
         stop: &CancellationToken,
     ) -> Result<(), CampaignStoreError> {
-        if let Some(version) = campaign.audit.as_ref().and_then(|audit| audit.kafka_to_install()) {
-            self.executor.install_kafka(version, stop).await;
+        for name in &campaign.audit.as_ref().map(|audit| audit.to_install()).unwrap_or_default() {
+            self.executor.install(name, stop).await;
             if stop.is_cancelled() {
                 return Ok(());
             }

@@ -419,7 +419,13 @@ impl Draft {
         conclude(
             report,
             coverage,
-            &SummaryWriter { around, rules, allowances: &allowances, outage },
+            &SummaryWriter {
+                around,
+                rules,
+                allowances: &allowances,
+                outage,
+                library: history.driven_library(),
+            },
         )
     }
 }

@@ -1,7 +1,10 @@
 //! The names by which reports refer to anomalies, causes and states, for code that compares them.
 
-use crate::catalogue::{availability, brokers, durability, groups, log, order, transactions};
+use crate::catalogue::{
+    availability, brokers, clients, durability, groups, log, order, transactions,
+};
 
+pub(crate) const CLIENT_CRASH: &str = clients::CLIENT_CRASH.name;
 pub(crate) const COMMIT_REGRESSION: &str = groups::COMMIT_REGRESSION.name;
 pub(crate) const CORRUPT_RECORD: &str = log::CORRUPT_RECORD.name;
 pub(crate) const DELETED_RECORD_READ: &str = durability::DELETED_RECORD_READ.name;
@@ -54,9 +57,9 @@ pub(crate) const READ_ABSENT: &str = "absent";
 /// A final read that reached its targets.
 pub(crate) const READ_COMPLETED: &str = "completed";
 
-/// Whether this anomaly is about the process of a broker.
+/// Whether this anomaly is about the process of a broker or of the clients.
 pub(crate) fn is_of_process(anomaly: &str) -> bool {
-    [brokers::BROKER_CRASH.name, brokers::STUCK_BROKER.name].contains(&anomaly)
+    [brokers::BROKER_CRASH.name, brokers::STUCK_BROKER.name, CLIENT_CRASH].contains(&anomaly)
 }
 
 /// Whether this is a cycle, or a class of cycles, that needs the order of real time.

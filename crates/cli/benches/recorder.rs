@@ -3,7 +3,8 @@
 //!
 //! Arguments: the driver (`testbed` or `kafka`), how many clients send at a time, how many records each hands over at once
 //! (1: each waits for its acknowledgement), and how many nodes the cluster has. With `PERJURY_JAVA=VERSION`, that Java client
-//! makes the sends that are recorded.
+//! makes the sends that are recorded. With `PERJURY_WIRE=1` both sides record a history behind the proxy, and the second one
+//! also its traffic.
 
 #![expect(
     clippy::unwrap_used,
@@ -12,7 +13,7 @@
 )]
 
 use perjury_cluster::probe::NewTopic;
-use perjury_cluster::{Cluster, FaultSettings, GuardCommand, RunContext};
+use perjury_cluster::{Cluster, FaultSettings, GuardCommand, Placement, RunContext};
 use perjury_history::Header;
 use perjury_run::{ClusterPlan, driver, options};
 use perjury_worker::driver::{ClientDriver, Library, Start};
@@ -22,6 +23,7 @@ use perjury_worker::plan::{ClientSettings, Shape, TopicSettings, WorkerPlan, Wor
 use perjury_worker::progress::Progress;
 use perjury_worker::recorder::Recorder;
 use perjury_worker::session::{Session, Shared};
+use perjury_worker::witness::Witness;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -45,7 +47,12 @@ async fn measure(name: &str, clients: u32, burst: u32, nodes: u32) {
     let dir = tempfile::tempdir().unwrap();
     let this = PathBuf::from(env!("CARGO_BIN_EXE_perjury"));
     let guard = GuardCommand { program: this.clone(), args: vec!["guard".into()] };
-    let context = RunContext::new(dir.path().into(), Instant::now()).with_guard(guard);
+    let placement =
+        Placement { proxy: std::env::var_os("PERJURY_WIRE").is_some(), ..Placement::default() };
+    let context = RunContext::new(dir.path().into(), Instant::now())
+        .with_guard(guard)
+        .with_placement(placement);
+    let wire = context.wire.clone();
     let plan = ClusterPlan::new(name, nodes);
     let java = |version| Library {
         start: Start::Java(version),
@@ -68,11 +75,17 @@ async fn measure(name: &str, clients: u32, burst: u32, nodes: u32) {
     println!(
         "{name}, {nodes} nodes, {clients} clients, {burst} records at once, acks=all, idempotence"
     );
-    println!("{:>6} {:>14} {:>14} {:>7}", "round", "librdkafka /s", "recorded /s", "ratio");
+    println!("{:>6} {:>14} {:>14} {:>7}", "round", "without /s", "recorded /s", "ratio");
+    let witness = placement.proxy.then(|| Arc::new(Witness::new(wire, shared.recorder.clone())));
+    let witnessed =
+        Arc::new(Shared { witness, ..shared.with_plan(shared.plan.clone(), Arc::default()) });
     let mut ratios = Vec::new();
     for round in 1..=ROUNDS {
-        let plain = each(clients, |thread| plain(shared.clone(), thread)).await;
-        let recorded = each(clients, |thread| recorded(shared.clone(), thread)).await;
+        let plain = match placement.proxy {
+            true => each(clients, |thread| recorded(shared.clone(), thread)).await,
+            false => each(clients, |thread| plain(shared.clone(), thread)).await,
+        };
+        let recorded = each(clients, |thread| recorded(witnessed.clone(), thread)).await;
         println!("{round:>6} {plain:>14.0} {recorded:>14.0} {:>7.2}", recorded / plain);
         ratios.push(recorded / plain);
     }
@@ -125,7 +138,7 @@ async fn shared(
     };
     let bootstrap = cluster.driver().bootstrap_servers();
     let progress = Arc::new(Progress::default());
-    let driver = ClientDriver::of(&plan, &|text| println!("{text}")).await.unwrap();
+    let driver = ClientDriver::of(&plan, None, &|text| println!("{text}")).await.unwrap();
     Arc::new(Shared { driver, ..Shared::new(plan, bootstrap, Arc::new(recorder), progress) })
 }
 

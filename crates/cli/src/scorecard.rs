@@ -115,6 +115,17 @@ fn findings(card: &Scorecard, store: &Path) -> Vec<String> {
         lines.extend(
             wrapped(&text, COLUMNS - LABEL).iter().map(|line| format!("{:LABEL$}{line}", "")),
         );
+        for (at, line) in breach
+            .at_fault
+            .iter()
+            .flat_map(|who| wrapped(&who.replace(&breach.run, &run), COLUMNS - LABEL))
+            .enumerate()
+        {
+            lines.push(format!(
+                "{BOLD}{:LABEL$}{BOLD:#}{line}",
+                if at == 0 { "At fault" } else { "" }
+            ));
+        }
         if let Some(repetition) = breach.repetition.filter(|_| breach.published.is_none()) {
             lines.push(format!("{:LABEL$}{} {}", "", repetition.command(), printable(&run)));
         }

@@ -12,13 +12,16 @@ pub struct FaultSettings {
     /// [`FaultKind::Loss`]: the share of packets that are lost, in percent.
     pub loss_percent: u8,
     /// [`FaultKind::Delay`] and [`FaultKind::Reorder`]: the (longest) delay each way, in
-    /// milliseconds.
+    /// milliseconds. [`FaultKind::Throttle`]: the throttle time.
     pub delay_ms: u64,
     /// [`FaultKind::Bandwidth`]: kilobits per second.
     pub bandwidth_kbit: u32,
     /// The faults of one API: the API's name in the Kafka protocol, such as `Produce` or `EndTxn`.
     /// With [`FaultKind::Delay`] only its frames are delayed.
     pub api: Option<String>,
+    /// [`FaultKind::ErrorResponse`]: the name of the error, such as `NOT_COORDINATOR`; otherwise `pick` chooses one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
     /// The faults of one API: how many frames are hit; all of them when 0.
     pub frames: u32,
     /// [`FaultKind::LoseTail`]: the share of each newest log file that is cut off, in percent.
@@ -46,6 +49,7 @@ impl Default for FaultSettings {
             delay_ms: 200,
             bandwidth_kbit: 256,
             api: None,
+            error: None,
             frames: 1,
             tail_percent: 40,
             flips: 1,

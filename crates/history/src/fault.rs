@@ -94,6 +94,12 @@ pub enum FaultType {
     StoreOutage,
     /// The store of a layout gets the targets' requests, but its responses are held back.
     StoreStall,
+    /// Requests of one API get a transient error that a correct broker could have given.
+    ErrorResponse,
+    /// Responses of one API ask the client to wait, as they do when it exceeds a quota.
+    Throttle,
+    /// Metadata responses name the previous leader of each partition.
+    StaleMetadata,
 }
 
 /// The mechanism that a fault needs.
@@ -141,6 +147,9 @@ impl FaultType {
         Self::DuplicateRequest,
         Self::ForgeResponse,
         Self::CutFetch,
+        Self::ErrorResponse,
+        Self::Throttle,
+        Self::StaleMetadata,
         Self::DiskFull,
         Self::DiskSlow,
         Self::DiskError,
@@ -227,6 +236,9 @@ impl FaultType {
             | Self::DuplicateRequest
             | Self::ForgeResponse
             | Self::CutFetch
+            | Self::ErrorResponse
+            | Self::Throttle
+            | Self::StaleMetadata
             | Self::DiskFull
             | Self::DiskSlow
             | Self::ClockSkew
@@ -279,6 +291,9 @@ impl FaultType {
             | Self::HoldResponse
             | Self::DuplicateRequest
             | Self::ForgeResponse
+            | Self::ErrorResponse
+            | Self::Throttle
+            | Self::StaleMetadata
             | Self::CutFetch => FaultDomain::Frames,
             Self::DiskFull | Self::DiskSlow | Self::DiskError => FaultDomain::Disk,
             Self::ClockSkew => FaultDomain::Clock,
@@ -315,6 +330,9 @@ impl FaultType {
             Self::DuplicateRequest => "duplicate-request",
             Self::ForgeResponse => "forge-response",
             Self::CutFetch => "cut-fetch",
+            Self::ErrorResponse => "error-response",
+            Self::Throttle => "throttle",
+            Self::StaleMetadata => "stale-metadata",
             Self::DiskFull => "disk-full",
             Self::DiskSlow => "disk-slow",
             Self::DiskError => "disk-error",

@@ -33,6 +33,7 @@ pub mod recovery;
 pub mod schema;
 pub mod wellformed;
 pub mod wire;
+pub mod witness;
 
 mod closed;
 mod deprecated;

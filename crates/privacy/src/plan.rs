@@ -10,7 +10,7 @@ const PUBLIC: &str = "\
     watch.topic watch.topic_id topic.topic topic.like topic.inherited \
     cluster.driver cluster.binary cluster.version cluster.upgrade_to cluster.bugs cluster.profile cluster.bootstrap cluster.layout \
     cluster.compose cluster.containers cluster.topic_prefix cluster.described_as \
-    client.acks client.isolation_level client.skipped client.library.java client.library.file \
+    client.acks client.isolation_level client.skipped client.library.java client.library.package client.library.file \
     application.input application.topic application.promise application.at application.patience application.described_as";
 
 /// The same in a cluster driver's description of nodes that the user configured.

@@ -5,6 +5,7 @@
 use super::{Named, answer, claims, folded, inert, judged, plain};
 use perjury_history::{Event, F, History, Kind, Mop, Payload, PolledKey, Process};
 use perjury_report::catalogue::{self, Entry};
+use perjury_report::party::AtFault;
 use perjury_report::phrases::legal_if;
 use perjury_report::report::{Anomaly, Example, Judgement, Report, Verdict};
 use perjury_report::words;
@@ -60,6 +61,7 @@ pub fn explain(report: &Report, history: &History, tried: &[&str]) -> String {
             }
         }
     }
+    at_fault(&mut out, report);
     not_proved(&mut out, report, broken.iter().map(|((name, _), _)| *name).collect());
     for (n, (lead, consequences)) in broken.iter().enumerate() {
         out.push('\n');
@@ -91,6 +93,23 @@ pub fn explain(report: &Report, history: &History, tried: &[&str]) -> String {
         para(&mut out, "", &plain(&claims));
     }
     inert(&out)
+}
+
+/// Who is at fault for each finding. The stack trace of a crash is its evidence.
+fn at_fault(out: &mut String, report: &Report) {
+    for (finding, who) in
+        report.findings.iter().filter_map(|one| Some((one, AtFault::of(report, one)?)))
+    {
+        out.push('\n');
+        para(out, "", &plain(&format!("At fault for {}: {who}.", finding.signature)));
+        let traces = finding
+            .chain
+            .iter()
+            .filter(|_| finding.anomaly == catalogue::clients::CLIENT_CRASH.name);
+        for line in traces.filter_map(|link| link.line.as_deref()).flat_map(str::lines) {
+            para(out, "      ", &plain(line));
+        }
+    }
 }
 
 /// That the cause of these violations is not known, and what would prove it.
@@ -291,6 +310,9 @@ fn events(out: &mut String, example: &Example, history: &History) {
 fn line(history: &History, row: usize) -> String {
     let event = history.event(row);
     let time = event.time.map_or_else(String::new, |t| format!(" at {},", words::seconds(t)));
+    if perjury_history::witness::Testimony::at(history, row).is_some() {
+        return format!("[{}]{time} the end of the driver was noted", event.index);
+    }
     // Its value is what the sentence of the case has told.
     if perjury_history::recovery::Recovery::at(history, row).is_some() {
         return format!("[{}]{time} the clients' recovery ended", event.index);

@@ -114,6 +114,11 @@ fn blocks(
         Some(subject) => {
             told(report, subject, &mut blocks);
             if let Some(finding) = subject.finding {
+                blocks.extend(
+                    perjury_report::party::AtFault::of(report, finding)
+                        .filter(|one| one.party.is_some())
+                        .map(|one| Block::Point("At fault", format!("{one}."))),
+                );
                 proof(finding, room, &mut blocks);
             }
             blocks.extend(
@@ -249,7 +254,9 @@ fn listed(report: &Report, anomalies: &[Named<'_>]) -> Option<String> {
 
 /// The cause, and the events that prove it.
 fn proof(finding: &Finding, room: Room, blocks: &mut Vec<Block>) {
-    if finding.anomaly == catalogue::brokers::BROKER_EXCEPTION.name {
+    if [catalogue::brokers::BROKER_EXCEPTION.name, catalogue::clients::CLIENT_CRASH.name]
+        .contains(&&*finding.anomaly)
+    {
         let trace =
             finding.chain.iter().filter_map(|link| link.line.as_deref()).flat_map(str::lines);
         let lines =

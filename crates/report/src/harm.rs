@@ -7,6 +7,7 @@ use crate::catalogue::published::Published;
 use crate::catalogue::{self, Entry};
 use crate::finding::Finding;
 use crate::ledger::{Fates, Place};
+use crate::party::AtFault;
 use crate::phrases::{self, OF_LOSS};
 use crate::report::{Anomaly, Example, Judgement, Report};
 use crate::words;
@@ -46,6 +47,9 @@ pub struct Harm {
     pub groups_stuck: u64,
     /// Whether a published bug of this system, version and client has its cause.
     pub published: bool,
+    /// Whose fault it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at_fault: Option<AtFault>,
 }
 
 impl Harm {

@@ -9,6 +9,7 @@ mod deprecated;
 pub mod finding;
 pub mod harm;
 pub mod ledger;
+pub mod party;
 pub mod phrases;
 pub mod promise;
 pub mod report;

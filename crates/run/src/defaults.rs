@@ -3,7 +3,7 @@
 use crate::plan::ClusterPlan;
 use perjury_cluster::privileges::namespaces;
 use perjury_cluster::{FaultDomain, Placement};
-use perjury_worker::plan::{Trigger, WorkerPlan};
+use perjury_worker::plan::{Trigger, WorkerPlan, Workload};
 use std::time::Duration;
 
 /// How quickly faults may follow each other: a node that is started again has to be back, and a cluster that notices a
@@ -56,6 +56,11 @@ impl Timing {
     }
 }
 
+/// Whether the clients go through the proxy without any fault that needs it: only that shows whether a finding is their library's.
+pub(crate) fn wants_witness(cluster: &ClusterPlan, plan: &WorkerPlan) -> bool {
+    cluster.is_known() && plan.client.library.is_some() && plan.workload != Workload::Share
+}
+
 /// Where the nodes have to live for these faults: on the host where that will do, else in network namespaces where root
 /// allows them, else behind the proxy.
 ///
@@ -77,6 +82,6 @@ pub(crate) fn placement(cluster: &ClusterPlan, plan: &WorkerPlan) -> Placement {
     if cluster.driver == "chronik" && !placement.proxy && !placement.namespaces {
         placement.namespaces = namespaces().is_ok();
     }
-    placement.proxy |= is_tapped;
+    placement.proxy |= is_tapped || wants_witness(cluster, plan);
     placement
 }

@@ -224,7 +224,7 @@ pub(crate) async fn test_cluster(
     let cuts = phases::record(&living, is_formed, &runs, means).await;
     console.progress(&Phase::named("ending the run"));
     for run in runs.iter().filter(|run| run.plan.survey) {
-        if let Err(error) = crate::survey::take(run.plan, &living.cluster, run.dir).await {
+        if let Err(error) = crate::survey::take(run, &living.cluster).await {
             tracing::warn!(%error, "cannot note what the cluster supports");
         }
     }
@@ -279,11 +279,16 @@ async fn prepare_all(
     means: Means<'_>,
 ) -> Result<(Living, Vec<Clients>), RunError> {
     let (console, mut clients) = (means.console, Vec::new());
-    for Begun { plan, .. } in &*all {
-        for note in crate::preflight::warnings(plan) {
-            console.print(&format!("note    {note}"));
+    for Begun { plan, dir, .. } in &mut *all {
+        let mut notes = crate::preflight::warnings(plan);
+        let driver =
+            ClientDriver::of(&plan.worker, Some(dir.path()), &|text| console.print(text)).await;
+        if let Ok(Some(driver)) = &driver {
+            notes.extend(
+                driver.offer().fit(&mut plan.worker, plan.sources.contains_key("idempotence")),
+            );
         }
-        let driver = ClientDriver::of(&plan.worker, &|text| console.print(text)).await;
+        notes.iter().for_each(|note| console.print(&format!("note    {note}")));
         clients.push(driver.map_err(|error| RunError::Preflight(error.to_string())));
     }
     if clients.iter().all(Result::is_err) {
@@ -312,7 +317,7 @@ async fn new_cluster(all: &[Begun], start: Start, means: Means<'_>) -> Result<Li
     let context = RunContext::new(dir.path().into(), start.origin)
         .with_guard(GuardCommand { program: means.this.into(), args: vec!["guard".into()] })
         .with_placement(plan.cluster.placement);
-    let plans = Vec::from_iter(all.iter().map(|one| &one.plan));
+    let (plans, wire) = (Vec::from_iter(all.iter().map(|one| &one.plan)), context.wire.clone());
     let (driver, options) = prepare((plan, &plans), means.this, context, means.console).await?;
     if plan.cluster.outlives_runs() || plan.cluster.is_found() {
         let of_all = plan
@@ -324,7 +329,7 @@ async fn new_cluster(all: &[Begun], start: Start, means: Means<'_>) -> Result<Li
     }
     let probe = Arc::clone(&options.probe);
     let cluster = Arc::new(Cluster::new(driver, options));
-    Ok(Living { cluster, probe, plan: plan.cluster.clone(), host: dir.clone(), start })
+    Ok(Living { cluster, probe, wire, plan: plan.cluster.clone(), host: dir.clone(), start })
 }
 
 fn open_history<'a>(

@@ -1,21 +1,50 @@
-//! What a release of Apache Kafka needs once on a machine: its jars, and the class archive that halves the time of a broker's start.
-//! Single runs get both by the way. An audit would lose a third of its time to them.
+//! What a plan needs once on a machine: a client library, the jars of Apache Kafka, and the class archive that halves the time of a
+//! broker's start. Single runs get these by the way. An audit would lose a third of its time to them.
 
 use crate::clusters::{Author, Clusters};
 use crate::console::Console;
 use crate::execute::{RunError, run};
 use crate::judge::CheckConfig;
-use crate::plan::ClusterPlan;
+use crate::plan::{ClusterPlan, RunPlan};
 use crate::settings::Settings;
 use crate::stop::Stop;
 use crate::values::{Clients, Span};
 use perjury_cluster::Scratch;
 use perjury_cluster::drivers::kafka;
 use perjury_store::Store;
+use perjury_worker::driver::{Package, Start};
 use perjury_worker::plan::Workload;
 use std::path::Path;
 
-/// The release of this cluster, if [`install_kafka`] has something to do for it. An upgrade has no use for the archive.
+/// The names for [`install`] of what this plan may lack.
+#[must_use]
+pub fn to_install(plan: &RunPlan) -> Vec<String> {
+    let package = match plan.worker.client.library.as_ref().map(|library| &library.start) {
+        Some(Start::Package(package)) => Some(package.clone().into()),
+        _ => None,
+    };
+    package.into_iter().chain(kafka_to_install(&plan.cluster).map(str::to_owned)).collect()
+}
+
+/// Installs a client library, or a release of Apache Kafka.
+///
+/// # Errors
+/// Why that failed.
+pub async fn install(
+    name: &str,
+    this: &Path,
+    stop: &Stop,
+    console: &dyn Console,
+) -> Result<(), RunError> {
+    let Ok(package) = Package::try_from(name.to_owned()) else {
+        return install_kafka(name, this, stop, console).await;
+    };
+    let installed =
+        stop.early.run_until_cancelled(package.install(&|text| console.print(text))).await;
+    installed.transpose().map(drop).map_err(|error| RunError::Preflight(error.to_string()))
+}
+
+/// The release of this cluster, if [`install`] has something to do for it. An upgrade has no use for the archive.
 #[must_use]
 pub fn kafka_to_install(plan: &ClusterPlan) -> Option<&str> {
     let version =
@@ -24,10 +53,7 @@ pub fn kafka_to_install(plan: &ClusterPlan) -> Option<&str> {
 }
 
 /// Fetches a release, lets one broker load its classes in a short run that is not kept, and archives them.
-///
-/// # Errors
-/// As [`run`], or when the archive cannot be made.
-pub async fn install_kafka(
+async fn install_kafka(
     version: &str,
     this: &Path,
     stop: &Stop,

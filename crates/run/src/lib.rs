@@ -58,7 +58,7 @@ pub use drivers::{check_files, driver, fetch, options, testbed_alone};
 pub use execute::{Finished, RunError, run};
 pub use follow::Follower;
 pub use forming::{form, line};
-pub use install::{install_kafka, kafka_to_install};
+pub use install::{install, kafka_to_install, to_install};
 pub use judge::{Calibration, CheckConfig, with_reason};
 pub use judge_run::JudgeError;
 pub use library::try_driver;

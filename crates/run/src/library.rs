@@ -1,7 +1,7 @@
-//! The client library of a run: librdkafka, Java's, or a driver that the command line or this machine's `clients.toml` names.
+//! The client library of a run: librdkafka, one that Perjury installs, or a driver that the command line or this machine's `clients.toml` names.
 //!
 //! ```toml
-//! franz-go = "/opt/drivers/franz-go"
+//! mine = "/opt/drivers/mine"
 //! ```
 
 use crate::access::Access;
@@ -13,7 +13,7 @@ use crate::values::Pair;
 use perjury_cluster::Cluster;
 use perjury_cluster::drivers::kafka;
 use perjury_secrets::Private;
-use perjury_worker::driver::{ClientDriver, Library, Start, conformance};
+use perjury_worker::driver::{ClientDriver, Library, Package, Start, conformance};
 use perjury_worker::plan::Workload;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,6 +35,18 @@ pub(crate) fn access(command: &Private) -> Access {
 }
 
 impl Clusters {
+    /// All that `--client` takes on this machine.
+    #[must_use]
+    pub fn client_names(&self) -> Vec<String> {
+        let built_in = Vec::from_iter(
+            ["librdkafka", "java"].into_iter().chain(Package::names()).map(str::to_owned),
+        );
+        let own = Vec::from_iter(
+            self.clients().unwrap_or_default().into_keys().filter(|name| !built_in.contains(name)),
+        );
+        [built_in, own].concat()
+    }
+
     /// The commands of the drivers that this machine describes, by their names.
     pub(crate) fn clients(&self) -> Result<BTreeMap<String, Private>, String> {
         let path = self.path().with_file_name("clients.toml");
@@ -65,17 +77,27 @@ impl Settings {
                     .map_err(|error| format!("--client-version: {error}"))?;
                 Start::Java(version.to_owned())
             }
-            (_, _, Some(_)) => return Err("--client-version works only with --client java".into()),
-            ("librdkafka", ..) => return Ok(None),
-            _ => {
-                let mut all = clusters.clients()?;
-                let known = Vec::from_iter(
-                    ["librdkafka", "java"].into_iter().chain(all.keys().map(String::as_str)),
-                )
-                .join(", ");
-                Start::Command(all.remove(name).ok_or_else(|| {
-                    format!("there is no client {name:?}; the clients are: {known}")
-                })?)
+            ("librdkafka", _, None) => return Ok(None),
+            (_, _, version) => {
+                let mut own = clusters.clients()?;
+                match (own.remove(name), Package::named(name, version.as_deref())) {
+                    // This machine's names were there before Perjury had these drivers.
+                    (Some(command), _) if version.is_none() => Start::Command(command),
+                    (_, Some(package)) => {
+                        Start::Package(package.map_err(|why| format!("--client-version: {why}"))?)
+                    }
+                    (None, None) if name != "librdkafka" => {
+                        return Err(format!(
+                            "there is no client {name:?}; the clients are: {}",
+                            clusters.client_names().join(", ")
+                        ));
+                    }
+                    _ => {
+                        return Err(format!(
+                            "--client-version does not work with {name}, which Perjury does not install"
+                        ));
+                    }
+                }
             }
         }))
     }
@@ -110,6 +132,7 @@ impl Settings {
             is_left_out(name) || file.is_none() && !properties.expose().contains_key(name)
         });
         client.library = Some(Library { start, file, properties });
+        plan.cluster.placement.proxy |= crate::defaults::wants_witness(&plan.cluster, &plan.worker);
         Ok(())
     }
 
@@ -119,6 +142,10 @@ impl Settings {
         match start {
             Start::Java(version) => {
                 (self.client, self.client_version) = (Some("java".into()), Some(version.clone()))
+            }
+            Start::Package(package) => {
+                (self.client, self.client_version) =
+                    (Some(package.name().into()), Some(package.version()))
             }
             Start::Command(command) => self.client_command = Some(command.clone()),
         }
@@ -136,7 +163,7 @@ pub async fn try_driver(
     cluster: &Cluster,
     console: &dyn Console,
 ) -> Result<Option<String>, String> {
-    let driver = ClientDriver::of(&plan.worker, &|text| console.print(text))
+    let driver = ClientDriver::of(&plan.worker, None, &|text| console.print(text))
         .await
         .map_err(|error| error.to_string())?;
     let Some(driver) = driver else { return Ok(None) };

@@ -31,6 +31,7 @@ impl Start {
 pub(crate) struct Living {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) probe: Arc<dyn MetadataProbe>,
+    pub(crate) wire: Arc<perjury_cluster::proxy::wire::Wire>,
     pub(crate) plan: ClusterPlan,
     /// The run in whose directory its nodes live.
     pub(crate) host: RunDir,

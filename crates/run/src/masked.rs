@@ -67,7 +67,7 @@ impl RunPlan {
         let (mut plan, mut names) = (self.clone(), BTreeSet::new());
         let driver = plan.worker.client.library.as_mut().and_then(|one| match &mut one.start {
             Start::Command(command) => Some(command.expose_mut()),
-            Start::Java(_) => None,
+            Start::Java(_) | Start::Package(_) => None,
         });
         for text in plan.application.iter_mut().flat_map(AppPlan::texts_mut).chain(driver) {
             *text = unmask(text, |name| {

@@ -9,7 +9,7 @@ use crate::plan::{RunPlan, Scenario};
 use crate::watch::Watcher;
 use crate::{attached, failover, forming, round};
 use futures::future::join_all;
-use perjury_cluster::proxy::ClientId;
+use perjury_cluster::proxy::{ClientId, wire::Wire};
 use perjury_cluster::{Cluster, ClusterNote, FormationError, TopicError};
 use perjury_history::note::{Observation, RunNote, RunPhase};
 use perjury_store::RunDir;
@@ -18,6 +18,7 @@ use perjury_worker::observe::{self, CurrentFault};
 use perjury_worker::pacing::StartLine;
 use perjury_worker::recorder::{Draft, Recorder, RecorderError};
 use perjury_worker::session::Shared;
+use perjury_worker::witness::Witness;
 use perjury_worker::workloads::FinalPhase;
 use perjury_worker::{nemesis, recovery, workloads};
 use std::sync::Arc;
@@ -41,6 +42,7 @@ pub(crate) struct Run<'a> {
 /// What the runs that go on side by side share.
 struct Common<'a> {
     cluster: &'a Arc<Cluster>,
+    wire: &'a Arc<Wire>,
     means: Means<'a>,
     current: Arc<CurrentFault>,
     /// Ends all clients and faults, on request or after the first violation.
@@ -59,6 +61,7 @@ pub(crate) async fn record(
 ) -> Vec<Option<Interruption>> {
     let common = Common {
         cluster: &living.cluster,
+        wire: &living.wire,
         means,
         current: Arc::default(),
         early: means.stop.early.child_token(),
@@ -221,7 +224,13 @@ async fn set_up(
         create_topics(plan, cluster, console).await?;
     }
     let shared = shared(plan, cluster, recorder, console);
+    // The witness numbers the clients' ids, and quotas may depend on one that the user has set.
+    let is_witnessed = plan.cluster.placement.proxy
+        && plan.watch.is_none()
+        && !plan.worker.client.properties.expose().contains_key("client.id");
     Ok(Arc::new(Shared {
+        witness: is_witnessed
+            .then(|| Arc::new(Witness::new(common.wire.clone(), recorder.clone()))),
         driver: clients.clone(),
         time: shared.time.together(start_line),
         ..shared
@@ -256,6 +265,17 @@ async fn phases(
         Err(error) = in_force.follow() => Err(error.into()),
     };
     shared.survivors.clear();
+    shared.witness.iter().try_for_each(|witness| witness.testify())?;
+    if let Some(driver) = &shared.driver {
+        driver.testify(recorder)?;
+        if let ignored @ [_, ..] = &driver.ignored(&plan.worker)[..] {
+            console.print(&format!(
+                "note    {} has ignored: {}",
+                driver.offer(),
+                ignored.join(", ")
+            ));
+        }
+    }
     let (ended, is_cut) = outcome?;
     in_force.record(console).await?;
     observe::stored_epochs(&shared, cluster.driver().as_ref()).await?;

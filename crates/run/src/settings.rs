@@ -119,10 +119,10 @@ pub struct Settings {
     #[arg(short, long, help_heading = CLIENTS)]
     #[schemars(with = "Option<String>")]
     pub workload: Option<Workload>,
-    /// Client library: librdkafka, java, or a name in this machine's clients.toml [default: librdkafka; java for the workload share].
+    /// Client library: librdkafka, java, franz-go, sarama, kafka-go, kafkajs, kafka-python, aiokafka, or a name in this machine's clients.toml [default: librdkafka; java for the workload share].
     #[arg(long, value_name = "NAME", help_heading = CLIENTS)]
     pub client: Option<String>,
-    /// Version of Apache Kafka's Java client. It is downloaded once, with Maven [default: that of --cluster kafka].
+    /// Version of the client library. Its package manager downloads it once [default: the newest that Perjury knows; for java, that of --cluster kafka].
     #[arg(long, value_name = "VERSION", help_heading = CLIENTS)]
     pub client_version: Option<String>,
     /// Shell command that starts the driver of another client library. `perjury doctor` tries it.

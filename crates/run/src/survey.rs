@@ -1,7 +1,7 @@
 //! What a cluster supports, and what can be done to it on this machine.
 
 use crate::attached::connect;
-use crate::plan::RunPlan;
+use crate::phases::Run;
 use perjury_cluster::Cluster;
 use perjury_cluster::privileges::possible_faults;
 use perjury_history::Maintenance;
@@ -32,6 +32,9 @@ pub struct Survey {
     /// Whether it gives producers no ids, so that they cannot be idempotent.
     #[serde(default)]
     pub lacks_idempotence: bool,
+    /// The library of the run, unless that was librdkafka.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client: Option<perjury_worker::driver::Offer>,
 }
 
 impl Survey {
@@ -44,9 +47,8 @@ impl Survey {
 
 /// Asks a running cluster, and leaves the answers in the run's directory.
 pub(crate) async fn take(
-    plan: &RunPlan,
+    Run { plan, dir, clients, .. }: &Run<'_>,
     cluster: &Cluster,
-    dir: &RunDir,
 ) -> Result<(), StoreError> {
     let driver = cluster.driver().as_ref();
     let Ok((_, connection)) = connect(driver, &cluster.security()).await else { return Ok(()) };
@@ -75,6 +77,7 @@ pub(crate) async fn take(
         nodes: driver.nodes().len(),
         unsupported: unsupported.collect(),
         possible,
+        client: clients.as_ref().map(|driver| driver.offer().clone()),
         has_consumer_protocol: lacking(needs(Workload::Group, false)).is_none(),
         lacks_idempotence: lacking(&[(22, "InitProducerId")]).is_some(),
     };

@@ -12,6 +12,7 @@ pub mod client;
 pub mod driver;
 pub mod ends;
 pub mod generator;
+mod libraries;
 pub mod librdkafka;
 pub mod member;
 pub mod nemesis;
@@ -33,6 +34,7 @@ pub mod session;
 mod traffic;
 pub mod transaction_ops;
 pub mod transactions;
+pub mod witness;
 pub mod workloads;
 
 /// librdkafka's version, as a number and as text.

@@ -135,6 +135,10 @@ pub fn of_poll(error: &KafkaError) -> (PollError, String) {
         | Code::Fenced
         | Code::UnknownPartition
         | Code::UnknownTopic => PollError::Lost,
+        // It reports that it could not fetch the committed offsets of an assignment, and never tries again (librdkafka#5586).
+        Code::NotCoordinator | Code::CoordinatorNotAvailable | Code::CoordinatorLoadInProgress => {
+            PollError::Lost
+        }
         _ => PollError::Passing,
     };
     (trouble, format!("{code:?}"))

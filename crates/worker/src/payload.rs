@@ -102,8 +102,15 @@ pub fn decode(bytes: &[u8], polled_from: &str, meta: &mut RecordMeta) -> Scalar 
     Scalar::Int(value)
 }
 
+/// The value of a record in which [`decode`] would find nothing wrong.
+pub(crate) fn intact(bytes: &[u8], own_key: &[u8], polled_from: &str) -> Option<i64> {
+    let (value, key, is_intact) = parse(std::str::from_utf8(bytes).ok()?)?;
+    (is_intact && key == polled_from && own_key == record_key(value).as_bytes()).then_some(value)
+}
+
 fn parse(text: &str) -> Option<(i64, &str, bool)> {
-    let (body, crc) = text.rsplit_once(" c=")?;
+    let (body, crc) = text.rsplit_once(' ')?;
+    let crc = crc.strip_prefix("c=")?;
     let intact =
         u32::from_str_radix(crc, 16).is_ok_and(|crc| crc == crc32fast::hash(body.as_bytes()));
     let mut fields = body.split(' ');

@@ -86,7 +86,11 @@ impl PlannedFault {
         let Some(kind) = self.f.injection() else { return Ok(None) };
         let settings = override_settings(plan, self.with.clone())?;
         let settings = FaultSettings { pick: u64::from(self.pick), ..settings };
-        Ok(Some(FaultSpec { kind, settings }))
+        let spec = FaultSpec { kind, settings };
+        if spec.settings.error.is_some() {
+            perjury_cluster::proxy::check_frame_fault(&spec)?;
+        }
+        Ok(Some(spec))
     }
 }
 

@@ -2,8 +2,6 @@
 
 use crate::client::{Client, Polled, Setup, StartAt, Transactional};
 use crate::driver::{ClientDriver, DriverError};
-use crate::librdkafka::Epochs;
-use crate::librdkafka::pair::LocalPair;
 use crate::pacing::PhaseClock;
 use crate::plan::{ClientSettings, Shape, TopicSettings, WorkerPlan};
 use crate::progress::Progress;
@@ -11,6 +9,7 @@ use crate::recorder::{Draft, Recorder, RecorderError};
 use crate::recovery::Survivors;
 use crate::seam::AskError;
 use crate::sends::InFlight;
+use crate::witness::Witness;
 use perjury_cluster::probe::Security;
 use perjury_cluster::proxy::ClientId;
 use perjury_history::{F, Kind, Mop, Payload, Process, Record, Scalar};
@@ -52,6 +51,8 @@ pub struct Shared {
     pub security: Security,
     /// Where the clients run, unless they are librdkafka's.
     pub driver: Option<Arc<ClientDriver>>,
+    /// What holds their word against their traffic, if that passes a proxy.
+    pub witness: Option<Arc<Witness>>,
     /// The history.
     pub recorder: Arc<Recorder>,
     /// Progress counters.
@@ -79,6 +80,7 @@ impl Shared {
             bootstrap,
             security: Security::default(),
             driver: None,
+            witness: None,
             recorder,
             progress,
             time,
@@ -91,7 +93,21 @@ impl Shared {
     #[must_use]
     pub fn with_plan(&self, plan: WorkerPlan, progress: Arc<Progress>) -> Self {
         let other = Shared::new(plan, self.bootstrap.clone(), self.recorder.clone(), progress);
-        Shared { security: self.security.clone(), driver: self.driver.clone(), ..other }
+        Shared {
+            security: self.security.clone(),
+            driver: self.driver.clone(),
+            witness: self.witness.clone(),
+            ..other
+        }
+    }
+
+    /// The same for Perjury's own clients, which are librdkafka's whatever library is tested.
+    pub(crate) fn untested(&self) -> Arc<Self> {
+        Arc::new(Shared {
+            driver: None,
+            witness: None,
+            ..self.with_plan(self.plan.clone(), self.progress.clone())
+        })
     }
 
     /// That of clients of the plan's topic without transactions.
@@ -131,14 +147,10 @@ impl Role {
 
     /// The client of this process.
     fn client(&self, shared: &Shared, process: u32) -> Result<Client, SessionError> {
-        let epochs = Epochs::new(shared.recorder.clone(), shared.progress.clone(), process);
         let transactional = self.transactional.as_ref();
         let setup =
             Setup { topic: &self.topic, settings: &self.settings, transactional, ..shared.setup() };
-        let mut client = match &shared.driver {
-            Some(driver) => Client::with(setup, Box::new(driver.pair(setup)?)),
-            None => Client::with(setup, Box::new(LocalPair::new(setup, Some(epochs))?)),
-        };
+        let mut client = Client::with(setup, shared.pair(setup, process)?);
         client.ahead_ms = shared.plan.workload.timestamps_ahead_ms();
         client.awaits_bursts = shared.plan.shape == Shape::Mixed;
         Ok(client)

@@ -86,6 +86,8 @@ struct Answers {
     commit_at: Option<i64>,
     /// Whether the producer can continue.
     usable: bool,
+    /// Whether its library can commit what it polled.
+    commits_polls: bool,
 }
 
 /// The completion that a transaction gets.
@@ -144,7 +146,8 @@ impl Session {
         let extensions = self.extension_fields(request, &request.consumed.offsets);
         let invoked = extensions.into_iter().fold(invoked, |d, (name, value)| d.with(&name, value));
         self.shared.recorder.record(invoked)?;
-        let mut answers = Answers { usable: true, ..Answers::default() };
+        let commits_polls = self.shared.sends_offsets();
+        let mut answers = Answers { usable: true, commits_polls, ..Answers::default() };
         let (kind, error) = self.attempt(request, &mut answers).await;
         self.last_error = error.as_ref().map(|error| error.code.clone());
         self.complete(request, &mut answers, kind, error)?;
@@ -359,7 +362,12 @@ impl Answers {
     /// What the transaction commits as consumed.
     fn offsets(&self, request: &Request) -> BTreeMap<i32, i64> {
         let mut offsets = request.consumed.offsets.clone();
-        offsets.extend(self.polled.iter().map(|(partition, (_, next))| (*partition, *next)));
+        offsets.extend(
+            self.polled
+                .iter()
+                .filter(|_| self.commits_polls)
+                .map(|(partition, (_, next))| (*partition, *next)),
+        );
         offsets
     }
 }

@@ -32,8 +32,7 @@ pub(crate) fn examples() -> Result<()> {
     let java = "mvn --quiet --batch-mode dependency:copy-dependencies \"-DoutputDirectory=$0\" && \
                 javac -Xlint:all,-path -Werror -cp \"$0/*\" -d \"$0\" *.java connect/*.java ../../../worker/drivers/java/*.java";
     // To vet the example, Go compiles its libraries, which need not be optimised.
-    let go =
-        "test -z \"$(gofmt -d . | tee /dev/stderr)\" && go vet '-gcflags=all=-N -l -dwarf=false' .";
+    let go = "test -z \"$(gofmt -d . | tee /dev/stderr)\" && go vet '-gcflags=all=-N -l -dwarf=false' ./...";
     let (has_go, has_java) = (exists_as("go", "version"), exists("mvn") && exists("javac"));
     for (folder, has_tools, script) in [
         ("app/examples/go", has_go, go),

@@ -29,9 +29,12 @@ pub struct Breach {
     /// The published bug that has this cause: whose it is, its link and the remedy.
     #[serde(default)]
     pub published: Option<String>,
-    /// Who is at fault, if the cause is proved: `broker`, `client`, `protocol` or `configuration`.
+    /// Who is at fault, if a second witness shows it: `broker`, `client`, `protocol` or `configuration`.
     #[serde(default)]
     pub party: Option<String>,
+    /// The same in words, with the evidence, or with the replay that helps to decide.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_fault: Option<String>,
     /// How long the audit had taken by the end of that run, in milliseconds.
     #[serde(default)]
     pub found_after_ms: Option<u64>,

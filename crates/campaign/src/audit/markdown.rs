@@ -43,10 +43,12 @@ pub fn markdown(cards: &[Scorecard]) -> String {
         ));
         lines.extend(card.search.iter().map(|search| text(&search.summary)));
         for (at, breach) in card.findings.iter().enumerate() {
+            let at_fault = breach.at_fault.as_ref().map(|who| format!("At fault: {who}."));
             let told: Vec<&str> = breach
                 .example
                 .iter()
                 .chain(&breach.cause)
+                .chain(&at_fault)
                 .chain(&breach.published)
                 .map(String::as_str)
                 .chain(breach.repetition.and_then(super::Repetition::sentence))

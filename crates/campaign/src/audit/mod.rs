@@ -5,6 +5,7 @@
 mod behaviour;
 pub mod blind;
 mod breach;
+mod library;
 pub(crate) mod markdown;
 mod outcome;
 pub mod real;
@@ -221,7 +222,7 @@ impl AuditPlan {
                 schedule: Some(Vec::new()),
                 nemesis: None,
                 fail_fast: Some(self.fail_fast),
-                ..timers::shortened(settings)
+                ..timers::shortened(&library::paced(settings))
             };
             match of_run.resolve(Some(&format!("{name}-{}", workload.as_str())), seed, asked) {
                 Ok(mut plan) => {
@@ -301,10 +302,13 @@ impl Audit {
         self.outcomes().map(|(_, outcome)| outcome.took_ms).sum()
     }
 
-    /// The release of Apache Kafka that has to be installed before its time begins to count.
-    pub(crate) fn kafka_to_install(&self) -> Option<&str> {
-        let cluster = &self.bases.first().filter(|_| self.spent_ms() == 0)?.cluster;
-        perjury_run::kafka_to_install(cluster)
+    /// What has to be installed before its time begins to count.
+    pub(crate) fn to_install(&self) -> Vec<String> {
+        self.bases
+            .first()
+            .filter(|_| self.spent_ms() == 0)
+            .map(perjury_run::to_install)
+            .unwrap_or_default()
     }
 
     fn left_ms(&self) -> u64 {
@@ -365,6 +369,7 @@ impl Audit {
         self.outcomes().any(|(_, one)| {
             one.broken.contains_key(&promise) || one.unpromised.contains_key(&promise)
         }) || scorecard::undermined_by(self, promise).is_some()
+            || self.lack_for(promise).is_some()
     }
 
     /// The promises that its scorecard has.

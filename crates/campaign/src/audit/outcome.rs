@@ -7,8 +7,8 @@ use perjury_checker::finding::Finding;
 use perjury_checker::{Judgement, Report};
 use perjury_history::{History, Maintenance};
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
-use perjury_report::catalogue::published::{Published, party};
 use perjury_report::harm::{self, Harm};
+use perjury_report::party::AtFault;
 use perjury_report::words::counted;
 use perjury_run::promises::{Promise, broken_by, tries};
 use perjury_store::RunDir;
@@ -192,7 +192,8 @@ pub(super) fn breaches(
     let broken = report.findings.iter().filter(|one| one.judgement == Judgement::Violation);
     let mut all = Vec::from_iter(broken.filter_map(|finding| {
         let cases = harm::cases(report, finding, &finding.anomaly)?;
-        let published = harm::published(report, finding);
+        let (published, at_fault) =
+            (harm::published(report, finding), AtFault::of(report, finding));
         let breach = Breach {
             run: run.to_owned(),
             anomaly: finding.anomaly.clone(),
@@ -202,12 +203,8 @@ pub(super) fn breaches(
             example: cases.examples.first().map(|example| example.sentence.clone()),
             cause: finding.cause.as_ref().map(|_| finding.why.clone()),
             signature: Some(finding.signature.clone()),
-            // The party of a published bug says nothing about a system that should not have it.
-            party: finding
-                .cause
-                .as_deref()
-                .filter(|cause| published.is_some() || Published::of(cause).is_none())
-                .map(|cause| party(cause).to_owned()),
+            party: at_fault.as_ref().and_then(|one| Some(one.party?.as_str().to_owned())),
+            at_fault: at_fault.map(|one| one.to_string().replace(" RUN ", &format!(" {run} "))),
             published: published.map(|bug| bug.to_string()),
             found_after_ms: Some(at_ms),
             repetition: None,

@@ -176,6 +176,16 @@ fn draw_settings(
     for (plan, part) in plans.iter_mut().zip(&strikes.parts) {
         settings::adapt(audit, plan, width);
         let mut wanted = part.wanted.clone();
+        // Much of a library's producer runs only when calls overlap.
+        if audit.is_of_library()
+            && plan.worker.workload == Workload::Queue
+            && turns(audit, Workload::Queue).count().is_multiple_of(2)
+        {
+            wanted.extend(
+                [("shape", "pipelined"), ("burst", "2")]
+                    .map(|(name, value)| (name.into(), value.into())),
+            );
+        }
         // A second JVM of clients would take the processors that a broker needs to restart.
         if has_share || drawn.iter().any(|other| other.contains_key("client")) {
             wanted.insert("client".into(), settings::DEFAULT.into());
@@ -328,6 +338,9 @@ fn swarm<'a>(
         LateRequest,
         HoldRequest,
         HoldResponse,
+        FaultKind::ErrorResponse,
+        FaultKind::Throttle,
+        FaultKind::StaleMetadata,
     ];
     let mut possible = audit
         .survey
@@ -354,7 +367,7 @@ fn swarm<'a>(
             && is_placed
             && (loses_power || *action != LoseTail)
             && (has_followers || !needs_peers)
-            && audit.faults.as_ref().is_none_or(|only| only.contains(action))
+            && audit.wants(*action)
     });
     let on = switch_on(&possible, rng);
     Swarm { audit, possible, on, has_followers, has_controllers: !plan.cluster.separate_controller }

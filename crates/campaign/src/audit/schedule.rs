@@ -279,7 +279,9 @@ impl Layout {
         // One that meets a dead broker may hit nothing, so those that are needed come twice.
         let mut needed = first.repeat(2).into_iter();
         while let Some(strike) = needed.next().or_else(|| swarm.of_requests(part.workload, rng)) {
-            let Some(end) = self.add(owner, strike, strike.faults(at_ms, self.pace, 0, 0)) else {
+            let pick = if super::table::is_for_clients(strike.action) { rng.random() } else { 0 };
+            let Some(end) = self.add(owner, strike, strike.faults(at_ms, self.pace, 0, pick))
+            else {
                 break;
             };
             at_ms = end + gap_ms;

@@ -31,6 +31,9 @@ pub struct Scorecard {
     pub id: String,
     /// The cluster, its version and its size.
     pub cluster: String,
+    /// The client library and its version, if the audit is of one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
     /// The settings that promises depend on.
     pub settings: String,
     /// The seed of its first run.
@@ -182,6 +185,7 @@ impl Scorecard {
             schema: SCORECARD_SCHEMA,
             id: campaign.id.clone(),
             cluster,
+            client: audit.library(),
             settings,
             seed: audit.seed,
             verdict,
@@ -340,8 +344,13 @@ fn subject(audit: &Audit) -> (String, String) {
         .or((!cluster.is_found()).then_some(cluster.nodes.into()));
     let nodes =
         nodes.map(|nodes| format!(", {}", counted(nodes, "node", "nodes"))).unwrap_or_default();
-    let mut settings =
-        vec![format!("acks={}", client.acks), format!("enable.idempotence={}", client.idempotence)];
+    let mut settings = vec![
+        format!("acks={}", client.acks),
+        format!(
+            "enable.idempotence={}",
+            client.idempotence && audit.lack_for(Promise::NoDuplicates).is_none()
+        ),
+    ];
     let topic = &base.worker.topic;
     if topic.inherited.iter().all(|setting| *setting == Inherited::Partitions) {
         settings.extend([
@@ -360,6 +369,7 @@ fn subject(audit: &Audit) -> (String, String) {
     settings.extend(
         super::timers::are_short(cluster.settings.expose()).then(|| "shortened timers".to_owned()),
     );
+    settings.splice(..0, audit.library());
     settings.extend(cluster.bugs.iter().map(|bug| format!("bug {bug}")));
     (words.join(" ") + &nodes, settings.join(", "))
 }
@@ -466,6 +476,8 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let gap = qualification(audit, promise);
     let (standing, remark) = if let Some(breach) = &breach {
         (Standing::Broken, Some(broken_by(audit, promise, breach)))
+    } else if let Some(why) = audit.lack_for(promise) {
+        (Standing::NotSupported, Some(why))
     } else if let Some(other) = undermined_by(audit, promise) {
         (Standing::NotTested, Some(format!("It rests on {}, which was broken.", other.name())))
     } else if let Some(why) = without_idempotence(audit, promise, harm.0) {

@@ -73,7 +73,7 @@ impl Search {
         let faults = survey.possible.iter().filter(|one| {
             odds(**one).is_some()
                 && (loses_power || **one != perjury_worker::plan::FaultKind::LoseTail)
-                && audit.faults.as_ref().is_none_or(|only| only.contains(one))
+                && audit.wants(**one)
         });
         let written = WRITTEN
             .iter()

@@ -36,7 +36,9 @@ impl Variable {
             On::Known => plan.cluster.is_known(),
             On::Kafka => driver == "kafka",
             On::ConsumerProtocol => {
-                audit.survey.as_ref().is_some_and(|survey| survey.has_consumer_protocol)
+                !worker.client.library.as_ref().is_some_and(|one| {
+                    matches!(one.start, perjury_worker::driver::Start::Package(_))
+                }) && audit.survey.as_ref().is_some_and(|survey| survey.has_consumer_protocol)
             }
         };
         let is_set = |name: &&str| match self.place {

@@ -31,19 +31,25 @@ pub(super) enum Api {
     DeleteRecords,
     ShareAcknowledge,
     ShareFetch,
+    Fetch,
+    ListOffsets,
+    Metadata,
+    FindCoordinator,
+    OffsetFetch,
+    Heartbeat,
 }
 
 impl Api {
     /// Whether Kafka promises that a late or a second copy does no harm. It does for the requests of producers (KIP-98).
     fn tolerates_copies(self) -> bool {
-        !matches!(
+        matches!(
             self,
-            Api::OffsetCommit
-                | Api::JoinGroup
-                | Api::SyncGroup
-                | Api::DeleteRecords
-                | Api::ShareAcknowledge
-                | Api::ShareFetch
+            Api::Produce
+                | Api::InitProducerId
+                | Api::AddPartitionsToTxn
+                | Api::AddOffsetsToTxn
+                | Api::TxnOffsetCommit
+                | Api::EndTxn
         )
     }
 
@@ -54,6 +60,14 @@ impl Api {
             FaultKind::LateRequest | FaultKind::HoldRequest | FaultKind::DuplicateRequest => {
                 self.tolerates_copies()
             }
+            FaultKind::ErrorResponse => {
+                !matches!(self, Api::DeleteRecords | Api::ShareAcknowledge | Api::ShareFetch)
+            }
+            FaultKind::Throttle => matches!(
+                self,
+                Api::Produce | Api::Fetch | Api::Metadata | Api::OffsetCommit | Api::EndTxn
+            ),
+            FaultKind::StaleMetadata => self == Api::Metadata,
             _ => false,
         }
     }
@@ -261,6 +275,10 @@ impl Strike {
         if self.action == FaultKind::LateRequest {
             let is_all = self.state == State::Ending && !self.brief;
             second.with.insert("frames".into(), if is_all { 0 } else { LATE_REQUESTS }.into());
+        }
+        // A retry may meet the same answer.
+        if super::table::is_for_clients(self.action) {
+            second.with.insert("frames".into(), (1 + (pick >> 30)).into());
         }
         // While the others are in sync, a broker may as well lose all that it has.
         if self.action == FaultKind::LoseTail && self.state == State::Healthy {

@@ -3,7 +3,7 @@
 
 use super::Audit;
 use super::strike::{Api, State, Strike};
-use super::table::{odds, requests};
+use super::table::{is_for_clients, odds, requests, requests_of_clients};
 use super::written::provokes_found;
 use perjury_worker::plan::{Action, FaultKind, Target, Trigger, Workload};
 use rand::Rng;
@@ -25,7 +25,7 @@ pub(super) struct Swarm<'a> {
 }
 
 pub(super) fn is_of_requests(action: Action) -> bool {
-    action.injection().is_some_and(|kind| Api::Produce.takes(kind))
+    is_for_clients(action) || action.injection().is_some_and(|kind| Api::Produce.takes(kind))
 }
 
 /// A subset of these faults, with at least one of brokers and one of requests if there are any.
@@ -74,8 +74,14 @@ impl Swarm<'_> {
     /// A fault of this workload's requests.
     pub(super) fn of_requests(&self, workload: Workload, rng: &mut impl Rng) -> Option<Strike> {
         self.drawn(rng, |rng| {
+            let action = self.action(true, rng)?;
+            let more = if self.audit.is_of_library() || is_for_clients(action) {
+                requests_of_clients(workload)
+            } else {
+                &[]
+            };
             let (kind, api) =
-                (self.action(true, rng)?.injection()?, *requests(workload).choose(rng)?);
+                (action.injection()?, *[requests(workload), more].concat().choose(rng)?);
             let is_held = matches!(kind, FaultKind::HoldRequest | FaultKind::HoldResponse);
             let brief = !is_held || rng.random_ratio(2, 3);
             api.takes(kind).then(|| Strike { brief, ..Strike::of_requests(kind, api) })

@@ -33,7 +33,7 @@ pub(super) struct Odds {
     pub(super) weight: u32,
 }
 
-/// A fault that damages disks or forges answers has none: it would excuse a loss, or cause one.
+/// A fault that damages disks or forges a success has none: it would excuse a loss, or cause one.
 pub(super) fn odds(action: Action) -> Option<Odds> {
     use FaultKind::{
         BitFlip, CutFetch, DiskError, ForgeResponse, Kill, LoseTail, Partition, Pause,
@@ -48,6 +48,8 @@ pub(super) fn odds(action: Action) -> Option<Odds> {
             return None;
         }
         Action::Fault(kind) if !FaultKind::BREAKING.contains(&kind) => return None,
+        Action::Fault(FaultKind::ErrorResponse) => (100, 24),
+        Action::Fault(FaultKind::Throttle | FaultKind::StaleMetadata) => (60, 2),
         Action::Fault(kind) if Api::Produce.takes(kind) => (60, 4),
         Action::Fault(kind) if matches!(kind.domain(), FaultDomain::Disk | FaultDomain::Clock) => {
             (5, 3)
@@ -74,6 +76,28 @@ pub(super) fn requests(workload: Workload) -> &'static [Api] {
         Share => &[Api::ShareAcknowledge, Api::ShareFetch],
         Admin => &[Api::DeleteRecords],
     }
+}
+
+/// The further requests that an audit of a library hits: a client has to get over their failure, and a broker learns nothing from it.
+pub(super) fn requests_of_clients(workload: Workload) -> &'static [Api] {
+    use Api::{Fetch, FindCoordinator, Heartbeat, InitProducerId, Metadata, OffsetFetch, Produce};
+    match workload {
+        Queue | Compacted | Admin => &[Fetch, Metadata],
+        ListOffsets => &[Api::ListOffsets, Metadata],
+        Txn => &[Fetch, FindCoordinator, InitProducerId],
+        ExactlyOnce => &[Produce, Fetch, OffsetFetch],
+        Fencing => &[FindCoordinator],
+        Group => &[OffsetFetch, Heartbeat, Fetch, FindCoordinator, Metadata],
+        Share => &[],
+    }
+}
+
+/// Whether a fault only changes what clients are told.
+pub(super) fn is_for_clients(action: Action) -> bool {
+    matches!(
+        action,
+        Action::Fault(FaultKind::ErrorResponse | FaultKind::Throttle | FaultKind::StaleMetadata)
+    )
 }
 
 /// Where a value goes.

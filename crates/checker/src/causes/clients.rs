@@ -5,7 +5,7 @@ use super::chain::{self, did};
 use crate::details;
 use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach};
-use crate::finding::Step;
+use crate::finding::{Link, Step};
 use crate::names::cause;
 use crate::observations::says_batch_expired;
 use crate::report::Example;
@@ -52,6 +52,23 @@ pub(super) fn overwritten(ctx: &Context<'_>, example: &Example) -> Option<Proof>
         Proof::new(cause::EXPIRED_BATCH_OVERWRITTEN, why, name.to_owned(), chain)
             .reaching([Reach::offsets(Damage::Exposed, offset, offset)]),
     )
+}
+
+/// The crashes of the library, with their stack traces.
+pub(super) fn crashes(ctx: &Context<'_>) -> Vec<Link> {
+    let all = ctx.around.witnessed.crashes.iter();
+    all.map(|crash| Link {
+        line: Some(crash.trace.clone()),
+        ..chain::operation(
+            ctx,
+            Step::Read,
+            crash.row,
+            None,
+            "the library crashes".into(),
+            "The library crashed.".into(),
+        )
+    })
+    .collect()
 }
 
 /// Whatever a broker answers, the client has to report an outcome, so the case is its own proof.

@@ -19,11 +19,13 @@ mod groups;
 mod leaders;
 mod loss;
 mod markers;
+mod party;
 mod provers;
 mod reads;
 mod search;
 mod sorting;
 mod transactions;
+mod wire;
 mod writes;
 
 use self::provers::Charge;
@@ -146,6 +148,7 @@ pub(crate) fn put(ctx: &Context<'_>, report: &mut Report, Causes(mut all): Cause
         harm.cases = parts.iter().map(|(name, cases)| (name.clone(), cases.listed())).collect();
         harm.published =
             cause.and_then(Published::of).is_some_and(|bug| bug.affects(ctx.history.system()));
+        harm.at_fault = party::at_fault(ctx, finding);
         let (name, cases) = &mut parts[0];
         if finding.count < report.anomalies[&*name].listed() {
             harm.places.clone_from(&cases.places);
@@ -286,6 +289,9 @@ fn finding(ctx: &Context<'_>, group: &mut Group, proofs: Vec<Option<Proof>>) -> 
     };
     let (why, key, chain) = match (proofs.first().cloned(), of_clients(0)) {
         (Some(Proof { why, key, chain, .. }), _) => (why, Some(key), chain),
+        (None, _) if name == names::CLIENT_CRASH => {
+            (UNPROVED.to_owned(), None, clients::crashes(ctx))
+        }
         (None, example) => (
             UNPROVED.to_owned(),
             example.and_then(|e| e.key.clone()),
@@ -330,6 +336,7 @@ fn missing(ctx: &Context<'_>, anomaly: &str) -> String {
                 "The proof needs the history from which this one was shrunk, which shows: {cause}"
             )
         }
+        None if anomaly == names::CLIENT_CRASH => "The stack trace says where it ended.".to_owned(),
         None if names::is_of_process(anomaly) => {
             "The end of that broker's log may say why.".to_owned()
         }

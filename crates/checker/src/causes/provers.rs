@@ -2,8 +2,8 @@
 
 use super::search::Sought;
 use super::{
-    Proof, answers, chain, clients, compaction, copies, groups, leaders, loss, markers, reads,
-    transactions, writes,
+    Proof, answers, chain, clients, compaction, copies, groups, leaders, loss, markers, party,
+    reads, transactions, wire, writes,
 };
 use crate::catalogue::brief::Cause;
 use crate::details;
@@ -81,7 +81,16 @@ pub(super) fn observe<'e>(
     Observations::collect(ctx, places.flatten())
 }
 
-pub(super) fn prove(
+pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, charge: &Charge) -> Option<Proof> {
+    match by_rule(ctx, seen, charge) {
+        Some(proof) if party::is_of_client(proof.cause) => Some(proof),
+        Some(_) if !charge.sought.is_violation && wire::prove(ctx, charge).is_some() => None,
+        other if !charge.sought.is_violation => other,
+        other => wire::prove(ctx, charge).or(other),
+    }
+}
+
+fn by_rule(
     ctx: &Context<'_>,
     seen: &Observations,
     Charge { sought, example }: &Charge,

@@ -1,6 +1,7 @@
 //! The search for causes: take cases that nothing explains, prove them, set aside all within the reach of those proofs, and repeat.
 
 use super::provers::{self, Charge};
+use super::wire;
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::questions::Question;
@@ -70,12 +71,15 @@ pub(super) const EVIDENCE: Question<Vec<Sought>, Vec<(String, Evidence)>> =
         let mut search = Search { ctx, all: BTreeMap::new(), proved: Vec::new() };
         for one in sought {
             let Some(rule) = one.rule() else { continue };
-            if provers::of(ctx, one).next().is_some() {
+            if provers::of(ctx, one).next().is_some() || wire::applies(ctx, one) {
                 search.prove(rule, one);
             }
             if one.is_violation && sought.len() > 1 {
                 search.note_unexplained(rule);
             }
+        }
+        for (cause, key, reach) in wire::reaches(ctx) {
+            search.all.entry(cause.to_owned()).or_default().reaches.push((Some(key), reach));
         }
         search.all.into_iter().collect()
     });

@@ -1,6 +1,6 @@
 //! Sorts every case, and every damaged record of the ledger, into the first finding that reaches it.
 
-use super::descriptor::{CAUSES, Descriptor};
+use super::descriptor::{self, Descriptor};
 use super::provers::Charge;
 use super::search::{self, Sought};
 use super::{Proof, reads};
@@ -175,13 +175,17 @@ fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Option<Vec<(Group, Reache
             Reached { signature: signature.to_owned(), reaches },
         )
     };
-    let mut all = Vec::from_iter(CAUSES.iter().map(|one| take(one.name, Some(one))));
+    let mut all = Vec::from_iter(descriptor::all().map(|one| take(one.name, Some(&one))));
     all.retain(|(group, _)| group.witness.is_some() || group.proof.is_some());
     all.extend(sought.iter().filter(|one| one.is_violation).map(|one| take(&one.anomaly, None)));
     all.order_by_key(|(group, _)| {
         let is_legal = group.witness.as_ref().is_some_and(|one| !one.sought.is_violation);
         // Only what nothing else explains can be the fetches' own fault.
-        (is_legal, group.cause.is_none(), group.proof.is_some())
+        let is_of_fetches = group.proof.is_some();
+        // The client's log says why it sent a batch again, and the wire only that it did.
+        let is_detail = group.cause == Some(cause::PRODUCER_EPOCH_RAISED)
+            && !ctx.around.witnessed.mismatches.is_empty();
+        (is_legal, group.cause.is_none(), is_of_fetches, !is_detail)
     });
     (!ctx.is_waiting()).then_some(all)
 }

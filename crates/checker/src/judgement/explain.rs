@@ -1,7 +1,7 @@
 //! The headline: how much, where, why, and against which promise.
 
 use super::answer::Allowances;
-use crate::catalogue::{Entry, Rules};
+use crate::catalogue::{Entry, Rules, clients};
 use crate::ledger::Fates;
 use crate::names;
 use crate::observations::FaultTimeline;
@@ -12,6 +12,7 @@ use crate::phrases::{
 use crate::report::{Report, Verdict};
 use crate::words;
 use perjury_report::harm::{self, Harm, Part};
+use perjury_report::party::AtFault;
 
 /// What the sentences are made of.
 pub(crate) struct SummaryWriter<'a> {
@@ -20,11 +21,21 @@ pub(crate) struct SummaryWriter<'a> {
     pub(crate) allowances: &'a Allowances,
     /// The sentence about the longest outage.
     pub(crate) outage: Option<String>,
+    /// The tested library, unless it is librdkafka.
+    pub(crate) library: Option<&'a str>,
 }
 
 impl SummaryWriter<'_> {
     /// The verdict in one line.
     pub(crate) fn headline(&self, report: &Report) -> String {
+        let line = self.verdict(report);
+        match self.library.filter(|library| !line.contains(library)) {
+            Some(library) => format!("{line} · {library}"),
+            None => line,
+        }
+    }
+
+    fn verdict(&self, report: &Report) -> String {
         match report.verdict {
             Verdict::Invalid => self.invalid_headline(report),
             Verdict::Unknown => {
@@ -64,6 +75,12 @@ impl SummaryWriter<'_> {
                 Some((fault, cause)) => qualified(&what, &fault) + &cause,
                 None => qualified(&what, &place(report, entry, anomaly)),
             },
+        };
+        let what = match AtFault::of(report, finding)
+            .filter(|_| finding.cause.as_deref().and_then(clients::cause).is_some())
+        {
+            Some(at_fault) => what.replacen(clients::THE_CLIENT, &at_fault.library, 1),
+            None => what,
         };
         let what = if report.ledger.is_some() { words::capital(&what) } else { what };
         let mut parts = vec!["INVALID".to_owned(), what];

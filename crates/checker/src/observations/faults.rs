@@ -9,6 +9,7 @@ use perjury_history::note::{
     FaultNote, FaultPhase, FinalReads, Observation, RunNote, RunPhase, Setting,
 };
 use perjury_history::recovery::Recovery;
+use perjury_history::witness::Testimony;
 use perjury_history::{FaultDomain, FaultType};
 use perjury_history::{Kind, MopRef, Note, OpError, Process, Scalar};
 use perjury_report::watched::{ELECTION, OUTAGE};
@@ -278,6 +279,7 @@ pub(crate) struct FaultTimeline {
     pub(crate) nodes: Nodes,
     /// The crashes of brokers, and the exceptions that they logged.
     pub(crate) failures: Failures,
+    pub(crate) witnessed: super::witness::Witnessed,
     /// What the recorder saw once all faults were healed, with its rows.
     pub(crate) recoveries: Vec<(usize, Recovery)>,
     /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
@@ -338,7 +340,10 @@ impl FaultTimeline {
                     all.other_fault(i, (history.op(i), history.spelling(i)), time, value);
                 }
                 None if is_client(history, i) => all.altered(i, history.op(i), outcome, value),
-                None => all.recoveries.extend(Recovery::at(history, i).map(|one| (i, one))),
+                None => {
+                    all.recoveries.extend(Recovery::at(history, i).map(|one| (i, one)));
+                    all.witnessed.see(i, Testimony::at(history, i));
+                }
             }
         }
         all.nodes.finish();

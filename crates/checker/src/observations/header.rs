@@ -82,12 +82,16 @@ impl Recording<'_> {
         !self.is_watch() && self.has(|f| f.as_str() == "node-started")
     }
 
+    /// The name and the version of the library that Perjury tested through a driver.
+    pub(crate) fn driven_library(&self) -> Option<&str> {
+        self.header.plan["client_library"].as_str()
+    }
+
     /// The brokers and the client that were tested, as far as the header names them.
     pub(crate) fn system(&self) -> System<'_> {
         let version = |name: &str| self.header.versions.get(name).and_then(Value::as_str);
         let is_kafka = self.header.cluster["driver"] == "kafka";
-        let named =
-            self.header.plan["client_library"].as_str().and_then(|both| both.rsplit_once(' '));
+        let named = self.driven_library().and_then(|both| both.rsplit_once(' '));
         // Perjury itself links librdkafka, whichever client it tests.
         let listed =
             || [JAVA, LIBRDKAFKA].into_iter().find_map(|name| Some((name, version(name)?)));

@@ -30,6 +30,7 @@ mod share;
 mod values;
 mod when;
 mod window;
+mod witness;
 
 pub(crate) use bearing::{Bearing, ByExtra};
 pub(crate) use clients::{Levels, Settings, configuration};

@@ -9,6 +9,7 @@ mod availability_gap;
 mod broker_crash;
 pub(crate) mod broker_exception;
 pub(crate) mod cases;
+mod client_crash;
 mod commit_regression;
 mod control_record_read;
 mod corrupt_record;
@@ -117,6 +118,7 @@ pub(crate) static RULES: &[Rule] = &[
     double_ownership::RULE,
     zombie_commit::RULE,
     skipped_past_commit::RULE,
+    client_crash::RULE,
     commit_regression::RULE,
     phantom_commit::RULE,
     redelivery_outside_window::RULE,

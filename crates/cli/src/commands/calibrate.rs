@@ -56,7 +56,7 @@ pub(crate) struct Args {
     /// Use only these workloads, comma-separated.
     #[arg(long, value_delimiter = ',')]
     workloads: Vec<String>,
-    /// Client library: librdkafka, java, or a name in this machine's clients.toml [default: librdkafka].
+    /// Client library: as for `perjury run` [default: librdkafka].
     #[arg(long, value_name = "NAME", conflicts_with_all = ["audits", "resume", "show"])]
     client: Option<String>,
     /// Number of seeds for each combination of bug, workload and fault.

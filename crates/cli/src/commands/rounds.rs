@@ -34,10 +34,10 @@ pub(super) fn serve(folder: &Path, quiet: bool) -> Result<ExitCode> {
                 line = lines.recv() => line,
             };
             let Some(line) = line else { break };
-            let done = match line.strip_prefix(perjury_campaign::INSTALL_KAFKA) {
-                Some(version) => perjury_run::install_kafka(version, &this, &stop, &console)
-                    .await
-                    .map_err(Into::into),
+            let done = match line.strip_prefix(perjury_campaign::INSTALL) {
+                Some(name) => {
+                    perjury_run::install(name, &this, &stop, &console).await.map_err(Into::into)
+                }
                 None => execute(&mut rounds, &store, &line).await,
             };
             let problem = done.err().map(|error| format!("{error:#}").replace('\n', "; "));

@@ -60,7 +60,7 @@ pub(crate) struct Replay {
     /// For an application: try only this crash point. Repeatable.
     #[arg(long, value_name = "POINT")]
     at: Vec<Point>,
-    /// Use this client library instead, to see whether a finding is the client's: librdkafka, java, or a name in clients.toml.
+    /// Use this client library instead, to see whether a finding is the client's: any that `perjury run` takes.
     #[arg(long, value_name = "NAME", conflicts_with = "at")]
     client: Option<String>,
     /// Version of Apache Kafka's Java client.

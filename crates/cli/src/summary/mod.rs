@@ -19,6 +19,7 @@ use perjury_checker::report::{Anomaly, Goal};
 use perjury_checker::{Judgement, Report, Verdict};
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::harm::{self, Harm};
+use perjury_report::party::AtFault;
 use perjury_report::phrases;
 use std::path::Path;
 
@@ -164,7 +165,11 @@ fn findings(report: &Report) -> Vec<Entry> {
         .into_iter()
         .partition(|told| judgement(told) == Judgement::Violation || told.2.is_some());
     let rest = main.split_off(main.len().min(FINDINGS_MAX));
-    let mut entries: Vec<Entry> = main.iter().map(|told| finding(told, report)).collect();
+    let mut entries: Vec<Entry> = main
+        .iter()
+        .flat_map(|told| [Some(finding(told, report)), at_fault(told, report)])
+        .flatten()
+        .collect();
     let mut also = Entry::new("Also", PLAIN);
     if !rest.is_empty() {
         let names: Vec<&str> = rest
@@ -182,6 +187,10 @@ fn findings(report: &Report) -> Vec<Entry> {
     }
     entries.extend((rest.len() + minor.len() > 0).then_some(also));
     entries
+}
+
+fn at_fault((.., finding): &Told<'_>, report: &Report) -> Option<Entry> {
+    Some(Entry::new("At fault", PLAIN).with(&AtFault::of(report, (*finding)?)?.to_string(), PLAIN))
 }
 
 fn judgement((_, anomaly, finding): &Told<'_>) -> Judgement {

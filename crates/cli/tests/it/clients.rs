@@ -95,7 +95,12 @@ fn a_client_that_cannot_do_the_run_is_refused() {
         (&["--client", "java", "--client-version", "../4"], "not a version"),
         (&["-w", "share"], "has no share groups"),
         (&["-w", "share", "--cluster", "kafka", "--client", "librdkafka"], "--client java"),
-        (&["-w", "txn", "--client-command", GREETING], "does not support \"transactions\""),
+        (&["--client", "kafkajs", "--client-version", "file:../x"], "not a version"),
+        (&["--client", "librdkafka", "--client-version", "2.0.0"], "does not install"),
+        (
+            &["--nemesis", "error-response", "--fault-set", "error=NOT_COORDINATOR"],
+            "NOT_ENOUGH_REPLICAS",
+        ),
         (&["--client-command", "./no-such-driver"], "no-such-driver"),
     ] {
         let refused = ended(binary().arg("run").args(args).arg("--store").arg(store.path()));

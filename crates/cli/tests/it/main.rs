@@ -24,6 +24,7 @@ mod input;
 mod kafka;
 mod layouts;
 mod leftovers;
+mod libraries;
 mod limits;
 mod login;
 mod manual;

@@ -7,7 +7,7 @@ use crate::logs::LineReader;
 use crate::node::NodeId;
 use crate::placement::{NodeCapabilities, Placement};
 use crate::probe::{KafkaProbe, MetadataProbe};
-use crate::proxy::{Proxy, Tripwire};
+use crate::proxy::{Proxy, Tripwire, wire::Wire};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -48,6 +48,8 @@ pub struct RunContext {
     pub forced_logs: &'static [&'static str],
     /// The tap of the proxy, if faults fire on requests.
     pub tripwire: Option<Arc<Tripwire>>,
+    /// Who follows the traffic that passes the proxy.
+    pub wire: Arc<Wire>,
 }
 
 impl RunContext {
@@ -68,6 +70,7 @@ impl RunContext {
             withheld: BTreeSet::new(),
             forced_logs: &[],
             tripwire: None,
+            wire: Arc::default(),
         }
     }
 
@@ -92,7 +95,9 @@ impl RunContext {
     /// A new proxy, if the placement has one.
     pub(crate) fn proxy(&self) -> Option<Proxy> {
         let tapped = |tap: Arc<Tripwire>| Proxy::tapped(tap);
-        self.placement.proxy.then(|| self.tripwire.clone().map(tapped).unwrap_or_default())
+        self.placement.proxy.then(|| {
+            self.tripwire.clone().map(tapped).unwrap_or_default().heard_by(self.wire.clone())
+        })
     }
 
     pub(super) fn clock(&self) -> Clock {

@@ -4,7 +4,7 @@ use super::frame::{Frame, RequestHead};
 use bytes::Buf;
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsRequest, ConsumerGroupHeartbeatRequest, EndTxnRequest, EndTxnResponse,
-    FetchRequest, InitProducerIdRequest, JoinGroupRequest, OffsetCommitRequest,
+    FetchRequest, InitProducerIdRequest, JoinGroupRequest, ListOffsetsRequest, OffsetCommitRequest,
     OffsetCommitResponse, ProduceRequest, ProduceResponse, RequestHeader, ResponseHeader,
     ShareAcknowledgeRequest, ShareAcknowledgeResponse, SyncGroupRequest, TxnOffsetCommitRequest,
     TxnOffsetCommitResponse,
@@ -12,8 +12,10 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, StrBytes};
 use perjury_history::wire::{Member, Request};
 
-/// The newest versions that clients of a tap are offered. Later ones cannot be read here, or name topics by id (KIP-516).
-pub(super) const READABLE: [(ApiKey, i16); 9] = [
+/// The newest versions that clients of a tap or a listener are offered. Later ones cannot be read here, or name topics by id (KIP-516).
+pub(super) const READABLE: [(ApiKey, i16); 11] = [
+    (ApiKey::OffsetFetch, 9),
+    (ApiKey::ListOffsets, ListOffsetsRequest::VERSIONS.max),
     (ApiKey::Produce, 12),
     (ApiKey::Fetch, 12),
     (ApiKey::OffsetCommit, 9),
@@ -34,6 +36,13 @@ pub(super) fn body<R: Decodable + HeaderVersion>(
     let header = RequestHeader::decode(&mut rest, R::header_version(head.version));
     let both = header.and_then(|header| Ok((header, R::decode(&mut rest, head.version)?)));
     both.map_err(|error| error.to_string())
+}
+
+/// The body of a response.
+pub(super) fn read<R: Decodable + HeaderVersion>(version: i16, answer: &Frame) -> Option<R> {
+    let mut rest = answer.message();
+    ResponseHeader::decode(&mut rest, R::header_version(version)).ok()?;
+    R::decode(&mut rest, version).ok()
 }
 
 /// What a request says; nothing if a tap has no use for it.
@@ -162,11 +171,6 @@ fn produce(body: &ProduceRequest) -> Request {
 /// The first error code in the answer to a Produce, a commit or an EndTxn; otherwise 0.
 pub(super) fn error(head: RequestHead, answer: &Frame) -> i16 {
     const UNKNOWN_SERVER_ERROR: i16 = -1;
-    fn read<R: Decodable + HeaderVersion>(version: i16, answer: &Frame) -> Option<R> {
-        let mut rest = answer.message();
-        ResponseHeader::decode(&mut rest, R::header_version(version)).ok()?;
-        R::decode(&mut rest, version).ok()
-    }
     macro_rules! first {
         ($response:ty, $topics:ident, $partitions:ident) => {
             read::<$response>(head.version, answer).map(|body| {

@@ -83,6 +83,12 @@ impl FrameFaults<'_> {
             since(|c| c.added),
             since(|c| c.changed),
         );
+        let text = match rule.action {
+            FrameAction::Refuse(code) | FrameAction::Fail(code, _) => {
+                format!("{}: {text}", super::error_name(code))
+            }
+            _ => text,
+        };
         let what = format!("the link between clients and node {node}");
         // The counters also count what the rules for other clients do meanwhile.
         let shows = link.has_hit(rule) && effect(rule, before, &after);
@@ -156,6 +162,17 @@ fn whole(fault: &FaultSpec) -> bool {
         || (fault.kind == FaultKind::Delay && fault.settings.api.is_none())
 }
 
+/// Checks the settings of a fault of single frames before any cluster is formed.
+///
+/// # Errors
+/// A sentence with what the fault can take.
+pub fn check_frame_fault(fault: &FaultSpec) -> Result<(), String> {
+    match rule(fault.kind, &fault.settings) {
+        Err(DriverError::Settings(why)) => Err(why),
+        _ => Ok(()),
+    }
+}
+
 fn rule(kind: FaultKind, settings: &FaultSettings) -> Result<FrameRule, DriverError> {
     let (direction, action, usual) = match kind {
         FaultKind::DropRequest => (Direction::Up, FrameAction::Drop, "Produce"),
@@ -166,6 +183,20 @@ fn rule(kind: FaultKind, settings: &FaultSettings) -> Result<FrameRule, DriverEr
         FaultKind::DuplicateRequest => (Direction::Up, FrameAction::Duplicate, "Produce"),
         FaultKind::ForgeResponse => (Direction::Up, FrameAction::Forge, "Produce"),
         FaultKind::CutFetch => (Direction::Down, FrameAction::Cut, "Fetch"),
+        FaultKind::StaleMetadata => (Direction::Down, FrameAction::Stale, "Metadata"),
+        FaultKind::Throttle => (
+            Direction::Down,
+            FrameAction::Throttle(settings.delay_ms.try_into().unwrap_or(i32::MAX)),
+            "Produce",
+        ),
+        FaultKind::ErrorResponse => {
+            let api = api_number(settings.api.as_deref().unwrap_or("Produce"));
+            let chosen = api.and_then(|api| {
+                super::errors::choose(api, settings.error.as_deref(), settings.pick)
+            });
+            let (direction, action) = chosen.map_err(DriverError::Settings)?;
+            (direction, action, "Produce")
+        }
         FaultKind::Delay => {
             let delay = Duration::from_millis(settings.delay_ms);
             (Direction::Down, FrameAction::Delay(delay), "Produce")
@@ -176,6 +207,7 @@ fn rule(kind: FaultKind, settings: &FaultSettings) -> Result<FrameRule, DriverEr
     let only = match action {
         FrameAction::Forge => Some("Produce"),
         FrameAction::Cut => Some("Fetch"),
+        FrameAction::Stale => Some("Metadata"),
         _ => None,
     };
     if let Some(only) = only.filter(|only| !only.eq_ignore_ascii_case(asked)) {
@@ -197,9 +229,14 @@ fn effect(rule: FrameRule, before: &LinkCounts, after: &LinkCounts) -> bool {
         Direction::Down => after.down_in > after.down_out,
     };
     match rule.action {
-        FrameAction::Drop | FrameAction::Forge => hit && since(|c| c.dropped) > 0,
+        FrameAction::Drop | FrameAction::Forge | FrameAction::Refuse(_) => {
+            hit && since(|c| c.dropped) > 0
+        }
         FrameAction::Hold | FrameAction::Late | FrameAction::Delay(_) => hit && missing,
         FrameAction::Duplicate => hit && since(|c| c.added) > 0,
-        FrameAction::Cut => hit && since(|c| c.changed) > 0,
+        FrameAction::Cut
+        | FrameAction::Fail(..)
+        | FrameAction::Throttle(_)
+        | FrameAction::Stale => hit && since(|c| c.changed) > 0,
     }
 }

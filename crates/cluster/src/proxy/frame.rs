@@ -20,6 +20,8 @@ pub(super) struct RequestHead {
     pub(super) version: i16,
     pub(super) correlation: i32,
     pub(super) client: ClientId,
+    /// Which of the clients with that id it is, if they are numbered.
+    pub(super) number: Option<u64>,
 }
 
 /// A frame with its length, as it came.
@@ -44,11 +46,11 @@ impl Frame {
     /// The head of a request; absent when the frame is too short for one.
     pub(super) fn request_head(&self) -> Option<RequestHead> {
         let mut message = self.message();
-        (message.len() >= 8).then(|| RequestHead {
-            api: message.get_i16(),
-            version: message.get_i16(),
-            correlation: message.get_i32(),
-            client: ClientId::read(message),
+        (message.len() >= 8).then(|| {
+            let (api, version, correlation) =
+                (message.get_i16(), message.get_i16(), message.get_i32());
+            let (client, number) = ClientId::read(message);
+            RequestHead { api, version, correlation, client, number }
         })
     }
 

@@ -66,12 +66,21 @@ pub struct LinkCounts {
     pub closed: u64,
 }
 
+/// Who looks at the frames between clients and a node.
+#[derive(Debug)]
+pub(super) struct Observers {
+    pub(super) node: NodeId,
+    pub(super) tap: Option<Arc<dyn Tap>>,
+    pub(super) wire: Arc<super::wire::Wire>,
+    pub(super) leaders: Arc<Mutex<super::stale::Leaders>>,
+}
+
 /// What the connections of a link share.
 #[derive(Debug)]
 pub(super) struct LinkState {
     /// Bytes are carried without looking for frames.
     pub(super) opaque: bool,
-    pub(super) tap: Option<(Arc<dyn Tap>, NodeId)>,
+    pub(super) observers: Option<Observers>,
     counts: Mutex<LinkCounts>,
     conditions: watch::Sender<LinkConditions>,
     rules: Mutex<Rules>,
@@ -79,6 +88,10 @@ pub(super) struct LinkState {
 }
 
 impl LinkState {
+    pub(super) fn tap(&self) -> Option<(&dyn Tap, NodeId)> {
+        self.observers.as_ref().and_then(|all| Some((all.tap.as_deref()?, all.node)))
+    }
+
     pub(super) fn count(&self, change: impl FnOnce(&mut LinkCounts)) {
         change(&mut self.counts.lock());
     }
@@ -186,14 +199,14 @@ impl Link {
         upstream: Upstream,
         opaque: bool,
         detours: Arc<RwLock<Arc<Detours>>>,
-        tap: Option<(Arc<dyn Tap>, NodeId)>,
+        observers: Option<Observers>,
     ) -> io::Result<Self> {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
         let state = Arc::new(LinkState {
             opaque,
-            tap,
+            observers,
             counts: Mutex::default(),
             conditions: watch::Sender::new(LinkConditions::default()),
             rules: Mutex::default(),

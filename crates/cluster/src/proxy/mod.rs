@@ -10,21 +10,27 @@
 //! for byte. Data on a blocked link waits, like retransmitted TCP segments, and continues when the link heals.
 
 mod decode;
+mod errors;
 mod faults;
+mod forge;
 mod frame;
 mod link;
 mod pump;
 mod rewrite;
 mod rules;
+mod stale;
 mod store;
 mod tap;
 mod tripwire;
+pub mod wire;
 
 pub use crate::client_id::ClientId;
+pub use errors::error_name;
 pub(crate) use faults::FrameFaults;
+pub use faults::check_frame_fault;
 pub use frame::api_number;
 pub use link::{Link, LinkConditions, LinkCounts};
-pub use rules::{Direction, FrameAction, FrameRule};
+pub use rules::{Direction, FrameAction, FrameRule, Scope};
 pub(crate) use store::StoreLinks;
 pub use tap::{Fate, Passage, Tap};
 pub use tripwire::{Hold, Tripwire};
@@ -32,7 +38,7 @@ pub use tripwire::{Hold, Tripwire};
 use crate::net::{BlockedPath, Member};
 use crate::node::NodeId;
 use crate::probe::Tls;
-use link::Upstream;
+use link::{Observers, Upstream};
 use parking_lot::{Mutex, RwLock};
 use rewrite::Detours;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +57,8 @@ pub struct Proxy {
     links: Mutex<BTreeMap<Ends, Arc<Link>>>,
     detours: Arc<RwLock<Arc<Detours>>>,
     tap: Option<Arc<dyn Tap>>,
+    wire: Arc<wire::Wire>,
+    leaders: Arc<Mutex<stale::Leaders>>,
     /// Where clients connect; 0 for the kernel's choice.
     port: u16,
 }
@@ -66,6 +74,12 @@ impl Proxy {
     #[must_use]
     pub fn tapped(tap: Arc<dyn Tap>) -> Self {
         Self { tap: Some(tap), ..Self::default() }
+    }
+
+    /// The same, and it tells these listeners of their clients' traffic.
+    #[must_use]
+    pub fn heard_by(self, wire: Arc<wire::Wire>) -> Self {
+        Self { wire, ..self }
     }
 
     /// The same for a cluster of one node, which clients reach at this port.
@@ -111,8 +125,14 @@ impl Proxy {
 
     /// Opens a link, to which responses send the clients of this node from now on.
     fn for_clients(&self, node: NodeId, upstream: Upstream) -> io::Result<Arc<Link>> {
-        let tap = self.tap.clone().map(|tap| (tap, node));
-        let link = Link::open(self.port, upstream, false, Arc::clone(&self.detours), tap)?;
+        let observers = Observers {
+            node,
+            tap: self.tap.clone(),
+            wire: self.wire.clone(),
+            leaders: self.leaders.clone(),
+        };
+        let link =
+            Link::open(self.port, upstream, false, Arc::clone(&self.detours), Some(observers))?;
         Arc::make_mut(&mut self.detours.write()).insert(node.0, link.address());
         Ok(Arc::new(link))
     }

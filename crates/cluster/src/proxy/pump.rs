@@ -4,9 +4,11 @@ use super::frame::{Frame, FrameReader, RequestHead};
 use super::link::LinkState;
 use super::rules::{Direction, FrameAction};
 use super::tap::{Fate, Passage};
-use super::{decode, rewrite};
+use super::wire::Exchange;
+use super::{decode, forge, rewrite};
 use crate::probe::Stream;
 use bytes::Buf;
+use kafka_protocol::messages::ApiKey;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::io;
@@ -34,11 +36,20 @@ struct Outgoing {
     held_by: Option<u64>,
 }
 
+/// A request, with all who want to hear of its answer.
+#[derive(Debug)]
+struct Asked {
+    head: RequestHead,
+    frame: Frame,
+    passage: Passage,
+    exchange: Option<Exchange>,
+}
+
 /// An answer that is to come.
 #[derive(Debug)]
 enum Awaited {
     /// From the node, and meant for the client.
-    Answer(RequestHead, Passage),
+    Answer(Asked),
     /// From the node, in response to a duplicate that the client did not send.
     Second(RequestHead),
     /// Forged, and waiting for its turn.
@@ -124,14 +135,22 @@ impl Connection<'_> {
                 up.send(outgoing).await.map_err(ended)?;
                 continue;
             };
+            let exchange = self
+                .state
+                .observers
+                .as_ref()
+                .and_then(|all| all.wire.request(all.node.0, head, &outgoing.frame));
+            let mut asked =
+                Asked { head, frame: outgoing.frame.clone(), passage: UNSEEN, exchange };
             if let Some(older) = rewrite::older_greeting(head) {
-                self.forge(older.map(Some), (head, UNSEEN), &down).await?;
+                self.forge(older.map(Some), &asked, &down).await?;
                 continue;
             }
             let passage = self.tapped(head, &outgoing.frame).await;
+            asked.passage = passage;
             if matches!(passage.fate, Fate::Refuse | Fate::Fail) {
                 let refusal = rewrite::refusal(head, &outgoing.frame, passage.fate);
-                if self.forge(refusal, (head, passage), &down).await? {
+                if self.forge(refusal, &asked, &down).await? {
                     continue;
                 }
             }
@@ -141,9 +160,9 @@ impl Connection<'_> {
                     self.state.count(|counts| counts.dropped += 1);
                     return Ok(());
                 }
-                Some((_, FrameAction::Forge)) => {
-                    let success = rewrite::forge_produce(head, &outgoing.frame, 0);
-                    if self.forge(success, (head, passage), &down).await? {
+                Some((_, action @ (FrameAction::Forge | FrameAction::Refuse(_)))) => {
+                    let code = if let FrameAction::Refuse(code) = action { code } else { 0 };
+                    if self.forge(forge::refusal(head, &asked.frame, code), &asked, &down).await? {
                         continue;
                     }
                 }
@@ -159,7 +178,7 @@ impl Connection<'_> {
                 _ => {}
             }
             if wants_answer(head, &outgoing.frame) {
-                self.pending.lock().push_back(Awaited::Answer(head, passage));
+                self.pending.lock().push_back(Awaited::Answer(asked));
             } else {
                 self.tell(passage, || 0);
             }
@@ -179,16 +198,16 @@ impl Connection<'_> {
 
     /// Waits for the tap's decision about a request.
     async fn tapped(&self, head: RequestHead, frame: &Frame) -> Passage {
-        let Some((tap, node)) = &self.state.tap else { return UNSEEN };
+        let Some((tap, node)) = self.state.tap() else { return UNSEEN };
         match decode::request(head, frame, tap.oldest(head.api)) {
-            Some(request) => tap.request_of(head.client, *node, request).await,
+            Some(request) => tap.request_of(head.client, node, request).await,
             None => UNSEEN,
         }
     }
 
     /// Tells the tap how a request was answered, if it wants to know.
     fn tell(&self, passage: Passage, error: impl FnOnce() -> i16) {
-        if let (Some((tap, _)), Some(number)) = (&self.state.tap, passage.number) {
+        if let (Some((tap, _)), Some(number)) = (self.state.tap(), passage.number) {
             tap.answered(number, error());
         }
     }
@@ -197,7 +216,7 @@ impl Connection<'_> {
     async fn forge(
         &self,
         answer: Result<Option<Frame>, rewrite::RewriteError>,
-        (head, passage): (RequestHead, Passage),
+        asked: &Asked,
         down: &mpsc::WeakSender<Outgoing>,
     ) -> io::Result<bool> {
         let answer = match answer {
@@ -209,7 +228,8 @@ impl Connection<'_> {
         };
         self.state.count(|counts| counts.dropped += 1);
         let Some(answer) = answer else { return Ok(true) };
-        self.tell(passage, || decode::error(head, &answer));
+        self.tell(asked.passage, || decode::error(asked.head, &answer));
+        asked.exchange.iter().for_each(|one| one.answered(&answer));
         let at_once = {
             let mut pending = self.pending.lock();
             if pending.is_empty() {
@@ -241,9 +261,10 @@ impl Connection<'_> {
             }
             match frame.correlation().and_then(|correlation| self.asked(correlation)) {
                 None => down.send(self.outgoing(frame)).await.map_err(ended)?,
-                Some(Awaited::Answer(head, passage)) => {
-                    self.tell(passage, || decode::error(head, &frame));
-                    if passage.fate == Fate::Cut || !self.answer(head, frame, &down).await? {
+                Some(Awaited::Answer(asked)) => {
+                    self.tell(asked.passage, || decode::error(asked.head, &frame));
+                    if asked.passage.fate == Fate::Cut || !self.answer(&asked, frame, &down).await?
+                    {
                         return Ok(());
                     }
                 }
@@ -261,36 +282,63 @@ impl Connection<'_> {
     /// Forwards a response, applying the rules and rewriting addresses. Returns whether the connection continues.
     async fn answer(
         &self,
-        head: RequestHead,
+        asked: &Asked,
         frame: Frame,
         down: &mpsc::Sender<Outgoing>,
     ) -> io::Result<bool> {
-        let mut outgoing = self.outgoing(self.readdressed(head, frame));
-        match self.state.hit(head, Direction::Down) {
+        let mut outgoing = self.outgoing(self.readdressed(asked, frame));
+        let hit = self.state.hit(asked.head, Direction::Down);
+        match self.changed(asked, &outgoing.frame, hit.map(|(_, action)| action)) {
+            Ok(Some(changed)) if changed != outgoing.frame => {
+                self.state.count(|counts| counts.changed += 1);
+                outgoing.frame = changed;
+            }
+            Err(error) if hit.is_some() => tracing::warn!(%error, "cannot change a response"),
+            _ => {}
+        }
+        match hit {
             Some((_, FrameAction::Drop)) => {
                 self.state.count(|counts| counts.dropped += 1);
                 return Ok(false);
             }
-            Some((_, FrameAction::Cut)) => match rewrite::cut_fetch(head, &outgoing.frame) {
-                Ok(cut) => {
-                    let changed = cut != outgoing.frame;
-                    self.state.count(|counts| counts.changed += u64::from(changed));
-                    outgoing.frame = cut;
-                }
-                Err(error) => tracing::warn!(%error, "cannot truncate a response"),
-            },
             Some((rule, FrameAction::Hold)) => outgoing.held_by = Some(rule),
             Some((_, FrameAction::Delay(delay))) => delay_by(&mut outgoing, delay),
             _ => {}
         }
+        asked.exchange.iter().for_each(|one| one.answered(&outgoing.frame));
         down.send(outgoing).await.map_err(ended)?;
         Ok(true)
     }
 
-    fn readdressed(&self, head: RequestHead, frame: Frame) -> Frame {
+    /// The response as this action leaves it, if that changes its contents.
+    fn changed(
+        &self,
+        asked: &Asked,
+        response: &Frame,
+        action: Option<FrameAction>,
+    ) -> Result<Option<Frame>, rewrite::RewriteError> {
+        let head = asked.head;
+        match (action, &self.state.observers) {
+            (Some(FrameAction::Cut), _) => rewrite::cut_fetch(head, response).map(Some),
+            (Some(FrameAction::Fail(code, scope)), _) => {
+                forge::Failure { head, request: &asked.frame, code, scope }.in_place_of(response)
+            }
+            (Some(FrameAction::Throttle(ms)), _) => forge::throttled(head, response, ms),
+            (_, Some(all)) if head.api == ApiKey::Metadata as i16 => {
+                all.leaders.lock().pass(head, response, action == Some(FrameAction::Stale))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    fn readdressed(&self, asked: &Asked, frame: Frame) -> Frame {
         let detours = self.state.detours();
-        let readable = if self.state.tap.is_some() { &decode::READABLE[..] } else { &[] };
-        match rewrite::response(head, &frame, &detours, readable) {
+        let readable = if self.state.tap().is_some() || asked.exchange.is_some() {
+            &decode::READABLE[..]
+        } else {
+            &[]
+        };
+        match rewrite::response(asked.head, &frame, &detours, readable) {
             Ok(Some(changed)) => changed,
             Ok(None) => frame,
             Err(error) => {
@@ -304,7 +352,9 @@ impl Connection<'_> {
     fn asked(&self, correlation: i32) -> Option<Awaited> {
         let mut pending = self.pending.lock();
         let at = pending.iter().position(|awaited| match awaited {
-            Awaited::Answer(head, _) | Awaited::Second(head) => head.correlation == correlation,
+            Awaited::Answer(Asked { head, .. }) | Awaited::Second(head) => {
+                head.correlation == correlation
+            }
             Awaited::Forged(_) => false,
         })?;
         pending.drain(..at);

@@ -7,14 +7,11 @@ use super::tap::Fate;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::api_versions_response::ApiVersion;
-use kafka_protocol::messages::offset_commit_response::{
-    OffsetCommitResponsePartition, OffsetCommitResponseTopic,
-};
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsResponse, DescribeClusterResponse, FetchResponse, FindCoordinatorResponse,
-    MetadataResponse, OffsetCommitRequest, OffsetCommitResponse, ProduceRequest, ProduceResponse,
-    ResponseHeader, ShareAcknowledgeResponse, ShareFetchResponse,
+    MetadataResponse, ProduceRequest, ProduceResponse, ResponseHeader, ShareAcknowledgeResponse,
+    ShareFetchResponse,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
 use std::collections::BTreeMap;
@@ -45,6 +42,12 @@ pub(super) struct RewriteError {
     what: &'static str,
     version: i16,
     problem: String,
+}
+
+impl RewriteError {
+    pub(super) fn of(head: RequestHead, problem: String) -> Self {
+        RewriteError { what: "a request of", version: head.version, problem }
+    }
 }
 
 /// The response with the proxy's addresses; nothing when there is nothing to change. No version of an API is offered that is newer
@@ -135,7 +138,7 @@ pub(super) fn older_greeting(head: RequestHead) -> Option<Result<Frame, RewriteE
 }
 
 /// Decodes a response, and encodes it again when `change` says that it changed it.
-fn edit<R: Decodable + Encodable + HeaderVersion>(
+pub(super) fn edit<R: Decodable + Encodable + HeaderVersion>(
     what: &'static str,
     request: RequestHead,
     response: &Frame,
@@ -154,7 +157,7 @@ fn edit<R: Decodable + Encodable + HeaderVersion>(
     encode(version, &header, &body, &rest).map(Some).map_err(failed)
 }
 
-fn encode<R: Encodable + HeaderVersion>(
+pub(super) fn encode<R: Encodable + HeaderVersion>(
     version: i16,
     header: &ResponseHeader,
     body: &R,
@@ -229,24 +232,10 @@ pub(super) fn refusal(
         };
         return forge_produce(head, request, error.code());
     }
-    let version = head.version;
-    let failed = |problem: String| RewriteError { what: "OffsetCommit", version, problem };
     if head.api != ApiKey::OffsetCommit as i16 {
-        return Err(failed(format!("API {} cannot be refused", head.api)));
+        return Err(RewriteError::of(head, format!("API {} cannot be refused", head.api)));
     }
-    let (_, body) = decode::body::<OffsetCommitRequest>(head, request).map_err(failed)?;
-    let topics = body.topics.into_iter().map(|topic| {
-        let partitions = topic.partitions.iter().map(|partition| {
-            OffsetCommitResponsePartition::default()
-                .with_partition_index(partition.partition_index)
-                .with_error_code(ResponseError::CoordinatorLoadInProgress.code())
-        });
-        let answer = OffsetCommitResponseTopic::default().with_partitions(partitions.collect());
-        answer.with_name(topic.name)
-    });
-    let answer = OffsetCommitResponse::default().with_topics(topics.collect());
-    let header = ResponseHeader::default().with_correlation_id(head.correlation);
-    encode(version, &header, &answer, &Bytes::new()).map(Some).map_err(failed)
+    super::forge::refusal(head, request, ResponseError::CoordinatorLoadInProgress.code())
 }
 
 #[cfg(test)]
@@ -257,6 +246,7 @@ mod tests {
 
     fn head(api: ApiKey, version: i16) -> RequestHead {
         RequestHead {
+            number: None,
             api: api as i16,
             version,
             correlation: 7,

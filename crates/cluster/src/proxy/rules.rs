@@ -32,6 +32,25 @@ pub enum FrameAction {
     Forge,
     /// A Fetch response loses its records.
     Cut,
+    /// A request is not forwarded, and gets this error.
+    Refuse(i16),
+    /// A response gets this error in place of its result.
+    Fail(i16, Scope),
+    /// A response asks the client to wait for so many milliseconds.
+    Throttle(i32),
+    /// A Metadata response names earlier leaders.
+    Stale,
+}
+
+/// Where in a response an error stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// At the top level, or in versions without one on every partition.
+    Request,
+    /// On every partition.
+    Partitions,
+    /// On one of them.
+    OnePartition,
 }
 
 /// Which frames, and what is done to them.
@@ -106,6 +125,7 @@ mod tests {
             api,
             version: 0,
             correlation: 0,
+            number: None,
             client: ClientId::of(name.as_bytes()),
         };
         let rule = FrameRule {

@@ -125,7 +125,13 @@ impl Dictionary {
                     self.figures(value);
                 }
             }
-            Payload::Json(value) => self.cluster(value),
+            Payload::Json(value) => {
+                self.cluster(value);
+                let is_witness = event.f.as_str() == perjury_history::witness::FUNCTION;
+                if let Some(values) = value.get_mut("values").filter(|_| is_witness) {
+                    self.operation(values);
+                }
+            }
             Payload::None => {}
         }
         if let Some(sent) = event.ext.get_mut(RECORD_KEY).filter(|_| self.redaction.keys) {

@@ -87,9 +87,10 @@ const OF_APPLICATIONS: [(&str, &str); 22] = [
     ("work-before-commit", "work before the commit"),
 ];
 
-/// Every cause with what a headline says of it: those in clusters, then those in applications.
+/// Every cause with what a headline says of it: those in clusters, in client libraries and in applications.
 pub fn all() -> impl Iterator<Item = (Cause, &'static str)> {
-    BRIEF.into_iter().chain(OF_APPLICATIONS)
+    let of_clients = super::clients::CAUSES.iter().map(|one| (one.name, one.brief));
+    BRIEF.into_iter().chain(of_clients).chain(OF_APPLICATIONS)
 }
 
 /// What a headline says of this cause.
@@ -100,6 +101,6 @@ pub fn brief(cause: &str) -> Option<&'static str> {
 /// Reads the name of a cause that another shard proved.
 pub fn known<'de, D: Deserializer<'de>>(from: D) -> Result<Cause, D::Error> {
     let cause = String::deserialize(from)?;
-    let known = BRIEF.iter().map(|(name, _)| *name).find(|name| *name == cause);
+    let known = all().map(|(name, _)| name).find(|name| *name == cause);
     known.ok_or_else(|| D::Error::custom(format!("no cause is called {cause}")))
 }

@@ -11,6 +11,7 @@ pub mod availability;
 pub mod brief;
 pub mod brokers;
 mod clause;
+pub mod clients;
 pub mod durability;
 pub mod files;
 pub mod groups;
@@ -76,7 +77,7 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 63] = [
+const RANKED: [&Entry; 64] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
@@ -129,6 +130,7 @@ const RANKED: [&Entry; 63] = [
     &brokers::STUCK_BROKER,
     &durability::UNSEEN,
     &transactions::HANGING_TRANSACTION,
+    &clients::CLIENT_CRASH,
     &recovery::STUCK_PRODUCER,
     &recovery::STUCK_CONSUMER,
     &recovery::STUCK_GROUP,

@@ -158,21 +158,6 @@ pub const PUBLISHED: [Published; 11] = [
     },
 ];
 
-/// Who is at fault for a cause: `broker`, `client`, `protocol` or `configuration`.
-#[must_use]
-pub fn party(cause: &str) -> &'static str {
-    match cause {
-        "producer-epoch-raised" | "expired-batch-overwritten" | "acknowledgement-dropped" => {
-            "client"
-        }
-        "late-end-of-transaction" | "late-offsets-overwrote" | "last-replica-lost-tail" => {
-            "protocol"
-        }
-        "retention" | "retry-without-idempotence" => "configuration",
-        _ => "broker",
-    }
-}
-
 impl Published {
     /// Whether this system is known to have it. Its symptom in a fixed release, or in another product, is a new bug.
     #[must_use]

@@ -44,6 +44,8 @@ struct OfferedWorkload {
 #[schemars(rename = "PlanChoices")]
 pub(crate) struct Choices {
     clusters: Vec<OfferedCluster>,
+    /// The client libraries.
+    clients: Vec<String>,
     /// The names of the applications in `applications.toml`.
     applications: Vec<String>,
     /// The file in which this machine's administrator describes clusters.
@@ -116,6 +118,7 @@ pub(crate) async fn choices(State(state): State<AppState>) -> Result<Json<Choice
         |w: Workload| OfferedWorkload { name: w.describe().name, what: w.describe().what };
     Ok(Json(Choices {
         clusters: clusters.kinds().map(offer).collect(),
+        clients: clusters.client_names(),
         applications: clusters.application_names(),
         clusters_file: clusters.path().display().to_string(),
         problem,

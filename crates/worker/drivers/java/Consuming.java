@@ -33,10 +33,12 @@ final class Consuming implements Driver.Client, ConsumerRebalanceListener {
       case "assign" -> assign(request);
       case "subscribe" -> consumer.subscribe(List.of(request.get("topic").asText()), this);
       case "poll" -> poll(timeout, reply);
+      case "pause" -> consumer.pause(partitions(request));
+      case "resume" -> consumer.resume(partitions(request));
+      case "seek" -> Driver.offsets(request).forEach(consumer::seek);
       case "commit" -> consumer.commitSync(Driver.offsets(request), timeout);
       case "committed" -> {
-        var asked = new HashSet<TopicPartition>();
-        request.get("partitions").forEach(one -> asked.add(Driver.partition(request, one.asText())));
+        var asked = partitions(request);
         var known = consumer.committed(asked, timeout);
         ObjectNode offsets = reply.putObject("offsets");
         asked.forEach(one -> offsets.put("" + one.partition(), known.get(one) == null ? null : known.get(one).offset()));
@@ -56,6 +58,12 @@ final class Consuming implements Driver.Client, ConsumerRebalanceListener {
       default -> throw new UnsupportedOperationException(op);
     }
     return true;
+  }
+
+  private static HashSet<TopicPartition> partitions(JsonNode request) {
+    var all = new HashSet<TopicPartition>();
+    request.get("partitions").forEach(one -> all.add(Driver.partition(request, one.asText())));
+    return all;
   }
 
   private void assign(JsonNode request) {

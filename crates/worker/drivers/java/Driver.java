@@ -42,7 +42,7 @@ public final class Driver {
     about.load(Driver.class.getResourceAsStream("/kafka/kafka-version.properties"));
     ObjectNode greeting = JSON.createObjectNode().put("protocol", 1).put("name", "kafka-clients");
     ArrayNode supports = greeting.put("version", about.getProperty("version")).putArray("supports");
-    supports.add("transactions").add("groups");
+    supports.add("transactions").add("groups").add("pause").add("seek");
     if (Driver.class.getResource("Sharing.class") != null) {
       supports.add("share");
     }

@@ -1,17 +1,16 @@
 //! The pipes to a driver. One that ends, hangs or breaks the protocol is killed, and all its requests end without an outcome.
 
-use super::DriverError;
 use super::messages::{Envelope, Greeting, PROTOCOL, Reply, Request};
-use super::output::Masking;
+use super::output::Output;
+use super::{DriverError, Offer};
 use futures::StreamExt;
 use parking_lot::Mutex;
 use perjury_cluster::{ProcessSpec, Program};
-use perjury_secrets::Private;
 use serde::de::DeserializeOwned;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStderr, ChildStdin, ChildStdout};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -24,6 +23,8 @@ const GREETING: Duration = Duration::from_secs(120);
 /// For how many seconds a driver may leave a ping unanswered.
 const SILENT_SECONDS: u32 = 8;
 const LINE_BYTES_MAX: usize = 512 << 20;
+const LOG_LINE_BYTES_MAX: u64 = 1 << 20;
+const FEATURES_MAX: usize = 100;
 const QUOTED_LINES: usize = 3;
 const QUOTED_CHARS: usize = 200;
 
@@ -40,15 +41,13 @@ pub(super) struct State {
     lines: mpsc::UnboundedSender<Vec<u8>>,
     requests: Mutex<Requests>,
     failed: CancellationToken,
-    /// Its last lines on standard error.
-    output: Mutex<VecDeque<Private>>,
-    masking: Masking,
+    output: Output,
 }
 
 #[derive(Debug, Default)]
 struct Requests {
     last: u64,
-    /// Nobody waits for the answer to an `open`: a refusal fails the driver.
+    /// Nobody waits for the answer to an `open`: a refusal fails the driver, unless it is retriable.
     waiting: BTreeMap<u64, Option<oneshot::Sender<Reply>>>,
     failure: Option<DriverError>,
     /// The number of the latest ping.
@@ -56,13 +55,15 @@ struct Requests {
     /// Whether any other request was answered, and whether one was waited for in vain.
     has_answer: bool,
     has_timeout: bool,
+    has_ended: bool,
+    ignored: Option<Vec<String>>,
 }
 
 impl Channel {
     pub(super) async fn open(
         spec: ProcessSpec,
-        masking: Masking,
-    ) -> Result<(Channel, Greeting), DriverError> {
+        output: Output,
+    ) -> Result<(Channel, Offer), DriverError> {
         let (mut child, group) = Program::converse(spec)
             .map_err(|error| DriverError(format!("cannot be started: {error}")))?;
         let (Some(stdin), Some(stdout), Some(stderr)) =
@@ -75,13 +76,12 @@ impl Channel {
             lines,
             requests: Mutex::default(),
             failed: CancellationToken::new(),
-            output: Mutex::default(),
-            masking,
+            output,
         });
         let listening = AbortOnDropHandle::new(tokio::spawn(Arc::clone(&state).listen(stderr)));
         let mut replies = FramedRead::new(stdout, LinesCodec::new_with_max_length(LINE_BYTES_MAX));
         let silent = |_| format!("printed no greeting within {} s", GREETING.as_secs());
-        let mut greeting: Greeting = timeout(GREETING, state.next(&mut replies))
+        let greeting: Greeting = timeout(GREETING, state.next(&mut replies))
             .await
             .map_err(silent)
             .flatten()
@@ -92,8 +92,15 @@ impl Channel {
                 greeting.protocol
             )));
         }
-        greeting.name = state.masking.name(&greeting.name);
-        greeting.version = state.masking.name(&greeting.version);
+        let mut offer = greeting.offer;
+        let Offer { name, version, supports, lacks } = &mut offer;
+        supports.truncate(FEATURES_MAX);
+        lacks.truncate(FEATURES_MAX);
+        [name, version]
+            .into_iter()
+            .chain(supports)
+            .chain(lacks)
+            .for_each(|word| *word = state.output.masking.name(word));
         let own = Arc::clone(&state);
         let running = async move {
             let _killed_at_the_end = (group, child, listening);
@@ -105,7 +112,7 @@ impl Channel {
                 () = own.failed.cancelled() => {}
             }
         };
-        Ok((Channel { state, _running: AbortOnDropHandle::new(tokio::spawn(running)) }, greeting))
+        Ok((Channel { state, _running: AbortOnDropHandle::new(tokio::spawn(running)) }, offer))
     }
 
     pub(super) fn health(&self) -> Result<(), DriverError> {
@@ -175,28 +182,34 @@ impl State {
     }
 
     async fn listen(self: Arc<Self>, stderr: ChildStderr) {
-        let mut chunks = FramedRead::new(stderr, tokio_util::codec::BytesCodec::new());
-        while let Some(Ok(chunk)) = chunks.next().await {
-            // The indented frames of a stack trace say less than the line above them.
-            for line in String::from_utf8_lossy(&chunk)
-                .lines()
-                .filter(|line| !line.starts_with('\t'))
-                .map(|line| self.masking.text(line, QUOTED_CHARS))
-            {
-                tracing::debug!(target: "driver", "{}", line.quoted());
-                let mut output = self.output.lock();
-                output.extend(Some(line).filter(|line| !line.is_empty()));
-                let surplus = output.len().saturating_sub(QUOTED_LINES);
-                output.drain(..surplus);
-            }
+        // A read may end in the middle of a line, or of a secret.
+        let (mut stderr, mut line) = (BufReader::new(stderr), Vec::new());
+        while (&mut stderr)
+            .take(LOG_LINE_BYTES_MAX)
+            .read_until(b'\n', &mut line)
+            .await
+            .is_ok_and(|read| read > 0)
+        {
+            self.output.add(String::from_utf8_lossy(&std::mem::take(&mut line)).trim_end());
         }
+    }
+
+    /// What it printed last, if it has ended by itself.
+    pub(super) fn last_output(&self) -> Option<Vec<String>> {
+        self.requests.lock().has_ended.then(|| self.output.last())
+    }
+
+    /// Whether every client that was opened has ignored this property.
+    pub(super) fn ignores(&self, property: &str) -> bool {
+        self.requests.lock().ignored.iter().flatten().any(|name| name == property)
     }
 
     async fn next<T: DeserializeOwned>(&self, lines: &mut Lines) -> Result<T, String> {
         let Some(line) = lines.next().await else {
             // Its last words come through the other pipe.
             tokio::time::sleep(Duration::from_millis(200)).await;
-            let said = Vec::from_iter(self.output.lock().iter().map(Private::quoted)).join(" | ");
+            self.requests.lock().has_ended = true;
+            let said = self.output.quote(QUOTED_LINES);
             return Err(if said.is_empty() {
                 "has ended".into()
             } else {
@@ -208,8 +221,8 @@ impl State {
         serde_json::from_str(&line).map_err(|error| {
             format!(
                 "broke the protocol with the line {}: {}",
-                self.masking.text(&line, 40).quoted(),
-                self.masking.text(&error.to_string(), QUOTED_CHARS).quoted()
+                self.output.masking.text(&line, 40).quoted(),
+                self.output.masking.text(&error.to_string(), QUOTED_CHARS).quoted()
             )
         })
     }
@@ -220,18 +233,24 @@ impl State {
             let waiting = {
                 let mut requests = self.requests.lock();
                 requests.has_answer |= reply.id != requests.ping;
+                if let Some(own) = &reply.ignored {
+                    requests
+                        .ignored
+                        .get_or_insert_with(|| own.clone())
+                        .retain(|name| own.contains(name));
+                }
                 requests.waiting.remove(&reply.id)
             };
             match waiting
                 .ok_or_else(|| format!("answered request {}, which is not open", reply.id))?
             {
                 Some(sender) => {
-                    self.masking.reply(&mut reply);
+                    self.output.masking.reply(&mut reply);
                     // The caller may have given up meanwhile.
                     drop(sender.send(reply));
                 }
-                None => reply.error.map_or(Ok(()), |error| {
-                    let why = self.masking.text(&error.message, QUOTED_LINES * QUOTED_CHARS);
+                None => reply.error.filter(|error| !error.retriable).map_or(Ok(()), |error| {
+                    let why = self.output.masking.text(&error.message, QUOTED_LINES * QUOTED_CHARS);
                     Err(format!("refuses the client settings: {}", why.quoted()))
                 })?,
             }

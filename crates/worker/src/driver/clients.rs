@@ -1,5 +1,6 @@
 //! The clients in a driver, behind the worker's seam.
 
+use super::Offer;
 use super::channel::Channel;
 use super::messages::{
     self, Acknowledgements, Change, Failure, Incoming, Outgoing, Rebalance, Reply, Request, Sent,
@@ -20,6 +21,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+/// After how many polls with records a member pauses and seeks.
+const PAUSE_EVERY: u32 = 5;
+const SEEK_EVERY: u32 = 13;
 const CLOSING: Duration = Duration::from_secs(3);
 
 /// One client. It is opened with its first request: most pairs use only one half.
@@ -39,7 +43,13 @@ impl From<Failure> for AskError {
 
 /// Its words are fixed, since the meaning of an error also follows from its message.
 fn fatal(code: &str, message: &str) -> Failure {
-    Failure { code: code.into(), message: message.into(), retriable: false, fatal: true }
+    Failure {
+        code: code.into(),
+        message: message.into(),
+        retriable: false,
+        fatal: true,
+        unsent: false,
+    }
 }
 
 impl Handle {
@@ -103,7 +113,9 @@ impl Handle {
         limit: Duration,
     ) -> Result<Positions, AskError> {
         let pick = |reply: Reply| {
-            reply.offsets.filter(|all| partitions.iter().all(|one| all.contains_key(one)))
+            // A processor would take any further partitions for its own.
+            let all = reply.offsets?;
+            partitions.iter().map(|one| Some((*one, *all.get(one)?))).collect()
         };
         Ok(self
             .ask(
@@ -281,16 +293,51 @@ pub(crate) struct RemoteMember {
     identity: Identity,
     /// The records that came after a rebalance within one poll.
     held: Vec<Incoming>,
+    /// How many polls have returned records, and the position after the last of them until the next poll.
+    polls: u32,
+    position: Option<(i32, i64)>,
+    can_pause: bool,
+    can_seek: bool,
 }
 
 impl RemoteMember {
-    pub(super) fn new(setup: Setup<'_>, consumer: Handle) -> Self {
+    pub(super) fn new(setup: Setup<'_>, offer: &Offer, consumer: Handle) -> Self {
         RemoteMember {
             topic: setup.topic.topic.clone(),
             consumer,
             identity: Identity::default(),
             held: Vec::new(),
+            polls: 0,
+            position: None,
+            can_pause: offer.has("pause"),
+            can_seek: offer.has("seek"),
         }
+    }
+
+    /// Now and then pauses a partition for one poll, or seeks to where it is anyway. Neither may change what the member receives, but
+    /// each makes a library drop or keep what it has fetched ahead. Returns the partition that it has paused.
+    async fn disturb(&mut self) -> Option<i32> {
+        let ((partition, offset), topic) = (self.position.take()?, &self.topic);
+        self.polls += 1;
+        // Both fail if the partition has gone meanwhile.
+        if self.can_seek && self.polls.is_multiple_of(SEEK_EVERY) {
+            drop(
+                self.consumer
+                    .tell(
+                        Request::Seek { topic, offsets: &[(partition, offset)].into() },
+                        Duration::ZERO,
+                    )
+                    .await,
+            );
+        }
+        let is_due = self.can_pause && self.polls.is_multiple_of(PAUSE_EVERY);
+        (is_due
+            && self
+                .consumer
+                .tell(Request::Pause { topic, partitions: &[partition] }, Duration::ZERO)
+                .await
+                .is_ok())
+        .then_some(partition)
     }
 }
 
@@ -306,7 +353,11 @@ fn event(Rebalance { change, partitions, generation }: Rebalance) -> GroupEvent 
 #[async_trait]
 impl Subscriber for RemoteMember {
     async fn subscribe(&self) -> Result<(), AskError> {
-        Ok(self.consumer.tell(Request::Subscribe { topic: &self.topic }, Duration::ZERO).await?)
+        match self.consumer.tell(Request::Subscribe { topic: &self.topic }, Duration::ZERO).await {
+            // It could not connect. Its first poll fails too, and has it replaced.
+            Err(Failure { retriable: true, .. }) => Ok(()),
+            other => Ok(other?),
+        }
     }
 
     async fn poll(&mut self, wait: Duration, _most: usize) -> (Polled, Vec<GroupEvent>) {
@@ -318,12 +369,23 @@ impl Subscriber for RemoteMember {
                     Identity { member: reply.member?, generation: reply.generation },
                 ))
             };
-            let events;
-            (self.held, events, self.identity) = match self
+            let paused = self.disturb().await;
+            let answer = self
                 .consumer
                 .ask(Request::Poll, wait, "`records`, `events` or `member`", pick)
-                .await
-            {
+                .await;
+            if let Some(partition) = paused {
+                drop(
+                    self.consumer
+                        .tell(
+                            Request::Resume { topic: &self.topic, partitions: &[partition] },
+                            Duration::ZERO,
+                        )
+                        .await,
+                );
+            }
+            let events;
+            (self.held, events, self.identity) = match answer {
                 Ok(all) => all,
                 Err(failure) => return (Polled::lost_by(failure.into()), Vec::new()),
             };
@@ -331,6 +393,8 @@ impl Subscriber for RemoteMember {
                 return (Polled::default(), events.into_iter().map(event).collect());
             }
         }
+        self.position =
+            self.held.last().map(|last| (last.partition, last.offset.saturating_add(1)));
         (messages::polled(&self.topic, self.held.drain(..)), Vec::new())
     }
 
@@ -349,7 +413,10 @@ impl Subscriber for RemoteMember {
     ) -> Result<(), CommitError> {
         let ended =
             self.consumer.tell(Request::Commit { topic: &self.topic, offsets }, limit).await;
-        ended.map_err(|failure| CommitError { kind: Kind::Info, error: failure.into() })
+        ended.map_err(|failure| CommitError {
+            kind: if failure.unsent { Kind::Fail } else { Kind::Info },
+            error: failure.into(),
+        })
     }
 
     async fn committed(&self, partitions: &[i32], limit: Duration) -> Result<Positions, AskError> {

@@ -25,7 +25,12 @@ pub async fn conformance(
     plan: &WorkerPlan,
 ) -> Result<Vec<&'static str>, String> {
     let usual = ClientSettings {
-        isolation_level: IsolationLevel::ReadCommitted,
+        isolation_level: if driver.offer.has("read-committed") {
+            IsolationLevel::ReadCommitted
+        } else {
+            IsolationLevel::ReadUncommitted
+        },
+        idempotence: plan.client.idempotence && driver.offer.has("idempotence"),
         ..ClientSettings::default()
     };
     let settings = &ClientSettings {
@@ -36,16 +41,20 @@ pub async fn conformance(
     let setup = Setup { bootstrap, topic: &plan.topic, settings, transactional: None };
     let all = async {
         basics(driver, setup).await?;
-        if driver.supports("groups") {
+        if driver.offer.has("groups") {
             groups(driver, setup).await?;
         }
-        if driver.supports("transactions") {
+        let transacts = driver.offer.has("transactions") && settings.idempotence;
+        if transacts {
             transactions(driver, setup).await?;
         }
-        Ok(["sends", "polls", "offset queries"]
+        let parts =
+            [("assign", "polls"), ("offset-queries", "offset queries"), ("groups", "groups")];
+        let shown = parts
             .into_iter()
-            .chain(["groups", "transactions"].into_iter().filter(|part| driver.supports(part)))
-            .collect())
+            .filter(|(feature, _)| driver.offer.has(feature))
+            .map(|(_, part)| part);
+        Ok(["sends"].into_iter().chain(shown).chain(transacts.then_some("transactions")).collect())
     };
     let checked = all.await;
     driver.health().map_err(|error| error.to_string()).and(checked)
@@ -106,13 +115,18 @@ async fn basics(driver: &ClientDriver, setup: Setup<'_>) -> Checked {
     let mut client = open(driver, setup)?;
     send(&mut client, &[0, 1, 2], false).await?;
     send(&mut client, &[3], true).await?;
-    expect("assign", client.assign(&[0], |_| None).await, ())?;
-    read("a poll from the beginning", async || client.poll(WAIT, 10).await, &[0, 1, 2, 3]).await?;
-    expect("assign", client.rewind(&[(0, 2)].into(), |_| None).await, ())?;
-    read("a poll after a second assign", async || client.poll(WAIT, 10).await, &[2, 3]).await?;
-    expect("watermarks", client.watermarks(0, LIMIT).await, (0, 4))?;
-    expect("offset-for-time", client.offset_for_time(0, 1, LIMIT).await, Some(0))?;
-    expect("offset-for-time", client.offset_for_time(0, 1 << 50, LIMIT).await, None)?;
+    if driver.offer.has("assign") {
+        expect("assign", client.assign(&[0], |_| None).await, ())?;
+        read("a poll from the beginning", async || client.poll(WAIT, 10).await, &[0, 1, 2, 3])
+            .await?;
+        expect("assign", client.rewind(&[(0, 2)].into(), |_| None).await, ())?;
+        read("a poll after a second assign", async || client.poll(WAIT, 10).await, &[2, 3]).await?;
+    }
+    if driver.offer.has("offset-queries") {
+        expect("watermarks", client.watermarks(0, LIMIT).await, (0, 4))?;
+        expect("offset-for-time", client.offset_for_time(0, 1, LIMIT).await, Some(0))?;
+        expect("offset-for-time", client.offset_for_time(0, 1 << 50, LIMIT).await, None)?;
+    }
     client.close().await;
     Ok(())
 }
@@ -123,7 +137,9 @@ async fn groups(driver: &ClientDriver, setup: Setup<'_>) -> Checked {
     ));
     expect("subscribe", member.subscribe().await, ())?;
     read("a member's poll", async || member.poll(WAIT, 10).await.0, &[0, 1, 2, 3]).await?;
-    if !member.owned().contains(&0) || member.identity().generation.is_none() {
+    if !member.owned().contains(&0)
+        || (driver.offer.has("generations") && member.identity().generation.is_none())
+    {
         return Err(
             "a member's polls gave records, but no event of their assignment or no generation"
                 .into(),
@@ -147,11 +163,23 @@ async fn transactions(driver: &ClientDriver, setup: Setup<'_>) -> Checked {
     expect("begin-transaction", client.begin_transaction().await, ())?;
     // The abort's marker has offset 5.
     send(&mut client, &[6], false).await?;
-    expect("send-offsets", client.send_offsets(&[(0, 2)].into(), LIMIT).await, ())?;
+    let offset = driver.offer.has("send-offsets").then_some(2);
+    if let Some(offset) = offset {
+        expect("send-offsets", client.send_offsets(&[(0, offset)].into(), LIMIT).await, ())?;
+    }
     expect("commit-transaction", client.commit_transaction(LIMIT).await, ())?;
-    expect("committed", client.committed_offsets(&[0], LIMIT).await, [(0, Some(2))].into())?;
-    expect("assign", client.assign(&[0], |_| Some(3)).await, ())?;
-    read("a poll with read_committed", async || client.poll(WAIT, 10).await, &[3, 6]).await?;
+    // The commit's markers follow its response, and not every library waits for them.
+    let deadline = Instant::now() + LIMIT;
+    while !client.committed_offsets(&[0], LIMIT).await.is_ok_and(|all| all[&0] == offset)
+        && Instant::now() < deadline
+    {
+        tokio::time::sleep(WAIT).await;
+    }
+    expect("committed", client.committed_offsets(&[0], LIMIT).await, [(0, offset)].into())?;
+    if driver.offer.has("assign") {
+        expect("assign", client.assign(&[0], |_| Some(3)).await, ())?;
+        read("a poll with read_committed", async || client.poll(WAIT, 10).await, &[3, 6]).await?;
+    }
     client.close().await;
     Ok(())
 }

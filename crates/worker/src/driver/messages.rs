@@ -11,10 +11,8 @@ pub(super) const PROTOCOL: u32 = 1;
 #[derive(Debug, Deserialize)]
 pub(super) struct Greeting {
     pub(super) protocol: u32,
-    pub(super) name: String,
-    pub(super) version: String,
-    #[serde(default)]
-    pub(super) supports: Vec<String>,
+    #[serde(flatten)]
+    pub(super) offer: super::Offer,
 }
 
 /// Offsets by partition, and by `accept`, `release` or `reject`.
@@ -35,6 +33,9 @@ pub(super) enum Request<'a> {
     Assign { topic: &'a str, offsets: &'a Positions },
     Subscribe { topic: &'a str },
     Poll,
+    Pause { topic: &'a str, partitions: &'a [i32] },
+    Resume { topic: &'a str, partitions: &'a [i32] },
+    Seek { topic: &'a str, offsets: &'a BTreeMap<i32, i64> },
     Commit { topic: &'a str, offsets: &'a BTreeMap<i32, i64> },
     Committed { topic: &'a str, partitions: &'a [i32] },
     Watermarks { topic: &'a str, partition: i32 },
@@ -67,6 +68,8 @@ pub(super) struct Outgoing {
 pub(super) struct Reply {
     pub(super) id: u64,
     pub(super) error: Option<Failure>,
+    /// The properties of an `open` that have no effect.
+    pub(super) ignored: Option<Vec<String>>,
     pub(super) results: Option<Vec<Sent>>,
     pub(super) records: Option<Vec<Incoming>>,
     pub(super) events: Option<Vec<Rebalance>>,
@@ -86,6 +89,9 @@ pub(super) struct Failure {
     pub(super) retriable: bool,
     #[serde(default)]
     pub(super) fatal: bool,
+    /// Whether a commit never left the client.
+    #[serde(default)]
+    pub(super) unsent: bool,
 }
 
 impl From<Failure> for OpError {

@@ -6,26 +6,32 @@ mod clients;
 mod conformance;
 mod java;
 mod messages;
+mod offer;
 mod output;
+mod packages;
 #[cfg(test)]
 mod pins;
 mod settings;
 
 use crate::client::Setup;
 use crate::plan::{WorkerPlan, Workload};
+use crate::recorder::{Recorder, RecorderError};
 use channel::Channel;
 use clients::{Handle, RemoteMember, RemotePair};
-use messages::Greeting;
 use perjury_cluster::ProcessSpec;
+use perjury_history::witness::Testimony;
 use perjury_secrets::Private;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 pub(crate) use clients::ShareConsumer;
 pub use conformance::conformance;
 pub(crate) use messages::Acknowledgements;
+pub use offer::Offer;
+pub(crate) use offer::Roles;
+pub use packages::Package;
 
 /// A client library in a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +57,8 @@ pub struct Library {
 pub enum Start {
     /// Perjury's own, with this version of Apache Kafka's Java client.
     Java(String),
+    /// Perjury's own, with a release of another library.
+    Package(Package),
     /// By this shell command.
     Command(#[serde(serialize_with = "Private::in_plan")] Private),
 }
@@ -64,16 +72,17 @@ pub struct DriverError(String);
 #[derive(Debug)]
 pub struct ClientDriver {
     channel: Arc<Channel>,
-    greeting: Greeting,
+    offer: Offer,
 }
 
 impl ClientDriver {
-    /// Starts the driver of a plan, if that needs one. `say` hears of downloads.
+    /// Starts the driver of a plan, if that needs one. Its log goes into `folder`, and `say` hears of downloads.
     ///
     /// # Errors
     /// If it does not start, or lacks what the workload needs.
     pub async fn of(
         plan: &WorkerPlan,
+        folder: Option<&Path>,
         say: &(dyn Fn(&str) + Sync),
     ) -> Result<Option<Arc<Self>>, DriverError> {
         let spec = match plan.client.library.as_ref().map(|library| &library.start) {
@@ -81,36 +90,54 @@ impl ClientDriver {
             Some(Start::Java(version)) => java::spec(version, say)
                 .await
                 .map_err(|why| DriverError(format!("cannot be built: {why}")))?,
+            Some(Start::Package(package)) => package.install(say).await.map_err(|why| {
+                DriverError(format!(
+                    "for {} {} cannot be installed: {why}",
+                    package.name(),
+                    package.version()
+                ))
+            })?,
             Some(Start::Command(command)) => {
                 process("sh".into(), vec!["-c".into(), command.expose().clone()])
             }
         };
-        let (channel, greeting) = Channel::open(spec, output::Masking::of(&plan.client)).await?;
-        let driver = ClientDriver { channel: Arc::new(channel), greeting };
-        let needs = [
-            ("transactions", plan.has_transactions()),
-            ("groups", plan.workload == Workload::Group),
-            ("share", plan.workload == Workload::Share),
-        ];
-        if let Some((part, _)) =
-            needs.iter().find(|(part, is_needed)| *is_needed && !driver.supports(part))
-        {
-            let ((name, version), workload) = (driver.library(), plan.workload.as_str());
+        let output = output::Output::new(&plan.client, folder);
+        let (channel, offer) = Channel::open(spec, output).await?;
+        if plan.workload == Workload::Share && !offer.has("share") {
             return Err(DriverError(format!(
-                "for {name} {version} does not support {part:?}, which the workload {workload} needs"
+                "for {offer} does not support \"share\", which the workload share needs"
             )));
         }
-        Ok(Some(Arc::new(driver)))
+        Ok(Some(Arc::new(ClientDriver { channel: Arc::new(channel), offer })))
     }
 
     /// The name and the version of its library.
     #[must_use]
     pub fn library(&self) -> (&str, &str) {
-        (&self.greeting.name, &self.greeting.version)
+        (&self.offer.name, &self.offer.version)
     }
 
-    fn supports(&self, part: &str) -> bool {
-        self.greeting.supports.iter().any(|one| one == part)
+    /// What its library can do.
+    #[must_use]
+    pub fn offer(&self) -> &Offer {
+        &self.offer
+    }
+
+    /// Those of a plan's properties that it has said to ignore.
+    #[must_use]
+    pub fn ignored(&self, plan: &WorkerPlan) -> Vec<String> {
+        let given = crate::properties::for_java(&plan.client).unwrap_or_default();
+        given.into_keys().filter(|name| self.channel.state.ignores(name)).collect()
+    }
+
+    /// Records its last output if its process has ended.
+    ///
+    /// # Errors
+    /// When an event cannot be recorded.
+    pub fn testify(&self, recorder: &Recorder) -> Result<(), RecorderError> {
+        let ended =
+            self.channel.state.last_output().map(|output| Testimony::DriverEnded { output });
+        ended.map_or(Ok(()), |ended| crate::witness::record(recorder, &ended))
     }
 
     /// Whether it still works.
@@ -159,6 +186,7 @@ impl ClientDriver {
     ) -> Result<RemoteMember, DriverError> {
         Ok(RemoteMember::new(
             setup,
+            &self.offer,
             self.handle("consumer", settings::member(setup, group, instance))?,
         ))
     }

@@ -74,7 +74,7 @@ fn answers_stay() {
         .unwrap()
     };
     assert_eq!(greeting("").protocol, PROTOCOL);
-    assert_eq!(greeting(r#","supports":["groups"]"#).supports, ["groups"]);
+    assert_eq!(greeting(r#","supports":["groups"]"#).offer.supports, ["groups"]);
     // An answer with an unknown field is refused, so each field that parses is still understood.
     let all = Vec::from_iter(
         ANSWERS.lines().map(|line| serde_json::from_str::<Reply>(line).expect(line)),

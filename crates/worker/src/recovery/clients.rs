@@ -55,7 +55,9 @@ impl Kept {
         // A new assignment could free a consumer that is stuck, so its own partitions come first.
         let own = BTreeSet::from_iter(self.session.assigned.iter().copied());
         let others = if reads_all { &all - &own } else { BTreeSet::new() };
-        let commits = BTreeSet::from_iter((shared.plan.workload == Workload::Txn).then_some(0));
+        let commits = BTreeSet::from_iter(
+            (shared.plan.workload == Workload::Txn && shared.sends_offsets()).then_some(0),
+        );
         for (action, partitions) in
             [(Action::Read, own), (Action::Read, others), (Action::CommitOffsets, commits)]
         {

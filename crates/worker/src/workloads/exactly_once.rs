@@ -53,6 +53,8 @@ pub(super) const DESCRIPTION: Description = Description {
 
 /// The most records of a batch.
 const BATCH_MAX: usize = 12;
+/// The same after the healing.
+const BACKLOG_BATCH_MAX: usize = 48;
 
 /// The most records of an input transaction.
 const FEED_MAX: usize = 4;
@@ -190,6 +192,8 @@ impl Processor {
         let shared = self.session.shared.clone();
         // After the healing nothing goes wrong on purpose.
         let is_calm = shared.survivors.are_due();
+        // One record at a time, its backlog could take longer than the whole run.
+        self.session.pipelines |= is_calm;
         if !is_calm && self.stream.ops.once_in(CRASH_ONE_IN) {
             self.session.crash().await?;
             self.forget();
@@ -257,7 +261,9 @@ impl Processor {
     async fn poll(&mut self) -> Result<(), SessionError> {
         let wait = Duration::from_millis(self.session.shared.plan.client.poll_ms);
         let process = self.session.process;
-        let (polled, records) = self.session.poll_and_keep(wait, BATCH_MAX).await?;
+        let most =
+            if self.session.shared.survivors.are_due() { BACKLOG_BATCH_MAX } else { BATCH_MAX };
+        let (polled, records) = self.session.poll_and_keep(wait, most).await?;
         if polled.lost.is_some() || self.session.process != process {
             self.forget();
             return Ok(());

@@ -226,10 +226,7 @@ pub async fn final_phase(
     let tested = shared;
     tested.driver.as_ref().map_or(Ok(()), |driver| driver.health())?;
     // What the logs hold is always read by librdkafka, so that a bug of another library cannot hide itself.
-    let shared = Arc::new(Shared {
-        driver: None,
-        ..tested.with_plan(tested.plan.clone(), tested.progress.clone())
-    });
+    let shared = tested.untested();
     match shared.plan.workload {
         Workload::Share => {
             let read = final_reads::final_phase(shared, stop.clone()).await?;

@@ -223,8 +223,10 @@ fn tables() -> [(&'static str, Vec<String>); 4] {
             .filter(|one| tries(workload, *one) && !tries(Workload::Queue, *one));
         let requests = Vec::from_iter(requests(workload).iter().map(api)).join(", ");
         format!(
-            "`{}` | {requests} | {}",
+            "`{}` | {requests} | {} | {}",
             workload.as_str(),
+            Vec::from_iter(crate::audit::table::requests_of_clients(workload).iter().map(api))
+                .join(", "),
             Vec::from_iter(own.map(Promise::name)).join(", ")
         )
     });

@@ -27,6 +27,7 @@ fn survey() -> Survey {
         FaultType::LoseTail,
     ];
     Survey {
+        client: None,
         version: "1".into(),
         nodes: 3,
         unsupported: BTreeMap::new(),

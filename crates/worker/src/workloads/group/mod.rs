@@ -20,7 +20,6 @@ use self::acts::{Act, Acts, members};
 use super::final_reads::{self, FinalPhase};
 use super::{Description, threads};
 use crate::generator::{OpStream, Planned};
-use crate::librdkafka::member::LocalMember;
 use crate::member::{self, CommitError, GroupEvent, Identity, Member, SESSION_TIMEOUT};
 use crate::pacing::Pacer;
 use crate::plan::WorkerPlan;
@@ -100,8 +99,16 @@ pub(super) async fn main_phase(
     stop: CancellationToken,
 ) -> Result<(), SessionError> {
     let members = members(&shared.plan);
-    let mut first = GroupThread::new(shared.clone(), 0)?;
+    // Many libraries commit only as members.
+    let mut first = GroupThread::new(
+        if shared.driver.is_some() { shared.untested() } else { shared.clone() },
+        0,
+    )?;
     first.commit_beginnings(&stop).await?;
+    if shared.driver.is_some() {
+        first.shared = shared.clone();
+        first.renew(Duration::ZERO)?;
+    }
     let mut first = Some(first);
     threads(&shared, &stop, |turn| {
         let shared = shared.clone();
@@ -179,17 +186,15 @@ pub(super) async fn final_phase(
 impl GroupThread {
     fn new(shared: Arc<Shared>, thread: u32) -> Result<Self, SessionError> {
         let instance = member::instance(&shared.plan.client, thread);
-        let member = Self::member(&shared, instance.as_deref())?;
+        let member = Member::new(shared.member(name(&shared.plan), instance.as_deref(), thread)?);
         let last = BTreeMap::new();
         Ok(GroupThread { shared, process: thread, instance, member, former: None, last })
     }
 
-    fn member(shared: &Shared, instance: Option<&str>) -> Result<Member, SessionError> {
-        let (setup, group) = (shared.setup(), name(&shared.plan));
-        Ok(match &shared.driver {
-            Some(driver) => Member::new(Box::new(driver.member(setup, group, instance)?)),
-            None => Member::new(Box::new(LocalMember::new(setup, group, instance)?)),
-        })
+    /// The client of its next process.
+    fn successor(&self) -> Result<Member, SessionError> {
+        let (shared, process) = (&self.shared, self.process + self.shared.plan.concurrency + 1);
+        Ok(Member::new(shared.member(name(&shared.plan), self.instance.as_deref(), process)?))
     }
 
     fn draft(&self, kind: Kind, f: &str, value: Payload) -> Draft {
@@ -395,7 +400,7 @@ impl GroupThread {
         let identity = self.member.identity();
         let name = self.process.to_string();
         let offsets = std::mem::take(&mut self.last);
-        let fresh = Self::member(&self.shared, self.instance.as_deref())?;
+        let fresh = self.successor()?;
         std::mem::replace(&mut self.member, fresh).close().await;
         self.record(asked.ended(Kind::Ok))?;
         if identity.generation.is_some() && !offsets.is_empty() {
@@ -423,7 +428,7 @@ impl GroupThread {
 
     /// The next process has a client that did nothing yet; the old one is silent for `silent`, and then ends.
     fn renew(&mut self, silent: Duration) -> Result<(), SessionError> {
-        let fresh = Self::member(&self.shared, self.instance.as_deref())?;
+        let fresh = self.successor()?;
         std::mem::replace(&mut self.member, fresh).abandon(silent);
         self.last.clear();
         self.process += self.shared.plan.concurrency + 1;

@@ -1,0 +1,187 @@
+//! Causes in a client library that the proxy proves: the case is about a record or a call for which the client's word and its traffic
+//! differ.
+
+use super::descriptor::{Blame, Descriptor};
+use super::provers::Charge;
+use super::search::Sought;
+use super::{Proof, chain};
+use crate::catalogue::brief::Cause;
+use crate::catalogue::clients::{CAUSES, THE_CLIENT};
+use crate::catalogue::recovery::{STUCK_CONSUMER, STUCK_GROUP};
+use crate::facts::Context;
+use crate::facts::reach::{Damage, Reach, Subject};
+use crate::finding::{Link, Step};
+use crate::observations::Op;
+use crate::report::Example;
+use crate::rules::Rule;
+use crate::{details, names};
+use perjury_history::witness::{Difference, Mismatch};
+use perjury_history::{KeyId, Scalar};
+
+/// What a difference can lead to.
+struct Effects {
+    /// To the records that it names.
+    damage: &'static [Damage],
+    /// The anomalies that tell most of it, of which it explains the cases at its offsets.
+    anomalies: &'static [&'static str],
+    /// The calls whose result it is.
+    calls: &'static [Op],
+}
+
+fn effects(difference: Difference) -> Effects {
+    use Damage::{Exposed, Misplaced, Missing, Other};
+    use Difference as D;
+    const OF_POSITIONS: &[&str] = &[
+        names::COMMIT_REGRESSION,
+        names::SKIPPED_PAST_COMMIT,
+        names::REDELIVERY_OUTSIDE_WINDOW,
+        names::PHANTOM_COMMIT,
+        names::MISPLACED_COMMIT,
+        names::EXACTLY_ONCE_VIOLATION,
+    ];
+    let of_records = |damage, anomalies| Effects { damage, anomalies, calls: &[] };
+    let of_calls = |calls, anomalies| Effects { damage: &[], anomalies, calls };
+    match difference {
+        D::Aborted => of_records(&Damage::ALL, &[names::G1A]),
+        D::Isolation => of_records(&[Exposed], &[names::G1A]),
+        D::Marker | D::NotFetched => {
+            of_records(&Damage::ALL, &[names::CORRUPT_RECORD, names::PHANTOM_READ])
+        }
+        D::Outcome | D::SequenceReused | D::Transaction => of_records(&Damage::ALL, &[]),
+        D::SentAgain | D::Idempotence => of_records(&[Misplaced], &[names::DUPLICATE]),
+        D::Reordered => of_records(&[], &[names::NONMONOTONIC_SEND, names::INT_NONMONOTONIC_SEND]),
+        D::Acks => of_records(&[Missing, Misplaced, Other], &[]),
+        D::Skipped | D::Repeated => of_calls(&[Op::Poll, Op::Txn], OF_POSITIONS),
+        D::ErrorIgnored => of_calls(&[Op::Committed, Op::Poll], OF_POSITIONS),
+        D::Commit => of_calls(&[Op::Commit, Op::Poll, Op::Txn], OF_POSITIONS),
+        D::Offset => of_calls(&[Op::Committed, Op::ListOffsets, Op::OffsetsForTimes], &[]),
+        D::Withheld => {
+            of_calls(&[], &[STUCK_CONSUMER.name, STUCK_GROUP.name, names::STARVED_PARTITION])
+        }
+        _ => of_calls(&[], &[]),
+    }
+}
+
+pub(super) fn descriptors() -> impl Iterator<Item = Descriptor> {
+    CAUSES.iter().map(|one| Descriptor {
+        name: one.name,
+        blame: Blame::Client(one.evidence),
+        leading: match one.difference {
+            Difference::Skipped => &[names::POLL_SKIP, names::INT_POLL_SKIP],
+            other => effects(other).anomalies,
+        },
+    })
+}
+
+pub(super) fn applies(ctx: &Context<'_>, sought: &Sought) -> bool {
+    sought.is_violation && !ctx.around.witnessed.mismatches.is_empty()
+}
+
+/// Whether the case is about what the mismatch concerns.
+fn explains(ctx: &Context<'_>, mismatch: &Mismatch, rule: &Rule, example: &Example) -> bool {
+    let Effects { damage, anomalies, calls } = effects(mismatch.difference);
+    let is_typical = anomalies.contains(&rule.entry.name);
+    let is_here = example.key.as_ref().map(|key| *key == mismatch.key);
+    if mismatch.difference == Difference::Withheld {
+        return is_typical && is_here != Some(false);
+    }
+    let has_offset = |offset: i64| {
+        mismatch.offsets.iter().any(|[first, last]| (*first..=*last).contains(&offset))
+    };
+    let has_record = || {
+        matches!(&example.value, Some(Scalar::Int(value)) if mismatch.values.contains(value))
+            || example.offset.into_iter().chain(details::offsets(example)).any(has_offset)
+    };
+    let is_call = |op: &u64| {
+        let row = usize::try_from(*op)
+            .ok()
+            .filter(|row| *row < ctx.history.len() && calls.contains(&ctx.history.op(*row)))?;
+        let during = ctx.history.time(ctx.invoked(row)?)?..=ctx.history.time(row)?;
+        Some(mismatch.times.iter().any(|time| during.contains(time)))
+    };
+    if rule.entry.name == names::EXACTLY_ONCE_VIOLATION
+        && mismatch.difference == Difference::ErrorIgnored
+    {
+        // A processor that found no commit between the two outputs began again.
+        let time = |op: Option<&u64>| ctx.history.time(usize::try_from(*op?).ok()?);
+        let between = time(example.ops.first())..time(example.ops.last());
+        return is_here == Some(true)
+            && mismatch.times.iter().any(|at| between.contains(&Some(*at)));
+    }
+    // What a consumer did wrong changes nothing in the log.
+    let is_of_log = [names::LOST_WRITE, names::LOST_TAIL, names::DUPLICATE]
+        .contains(&rule.entry.name)
+        || rule.damage == Damage::Exposed;
+    let may_follow = is_typical
+        || !(is_of_log
+            || matches!(mismatch.difference, Difference::Commit | Difference::ErrorIgnored));
+    is_here == Some(true)
+        && (((is_typical || damage.contains(&rule.damage)) && has_record())
+            || (may_follow && example.ops.iter().any(|op| is_call(op) == Some(true))))
+}
+
+pub(super) fn prove(ctx: &Context<'_>, Charge { sought, example }: &Charge) -> Option<Proof> {
+    let rule = sought.rule()?;
+    let fitting =
+        ctx.around.witnessed.mismatches.iter().filter(|(_, one)| explains(ctx, one, rule, example));
+    let ranked = fitting.filter_map(|(row, one)| {
+        Some((CAUSES.iter().position(|cause| cause.difference == one.difference)?, row, one))
+    });
+    let (at, row, mismatch) = ranked.min_by_key(|(at, ..)| *at)?;
+    let cause = &CAUSES[at];
+    let why =
+        format!("In {}, {}.", mismatch.key, cause.brief.replacen(THE_CLIENT, &mismatch.library, 1));
+    let mut chain = if mismatch.difference == Difference::Withheld {
+        Vec::new()
+    } else {
+        chain::of_case(ctx, example)
+    };
+    chain.push(Link {
+        step: Step::Read,
+        // The row itself is written when the run ends.
+        time: chain.iter().filter_map(|link| link.time).max().or(mismatch.times.first().copied()),
+        node: None,
+        process: None,
+        label: "the proxy contradicts the client".to_owned(),
+        text: format!("The proxy saw that {}.", cause.evidence),
+        op: Some(*row as u64),
+        line: Some(mismatch.frames.clone()).filter(|frames| !frames.is_empty()),
+    });
+    Some(Proof::new(cause.name, why, mismatch.key.clone(), chain))
+}
+
+/// The records that all mismatches name. Once a case has proved a cause, it explains the others about these.
+pub(super) fn reaches(ctx: &Context<'_>) -> Vec<(Cause, KeyId, Reach)> {
+    let mut all = Vec::new();
+    for (_, mismatch) in &ctx.around.witnessed.mismatches {
+        let cause = CAUSES.iter().find(|cause| cause.difference == mismatch.difference);
+        let key = ctx.key_named(&mismatch.key).filter(|key| ctx.index.owns(*key));
+        let Some((cause, key)) = cause.zip(key) else { continue };
+        let table = ctx.index.key(key);
+        // A transaction of which one record was read counts as committed, so its others look lost.
+        let spreads = matches!(mismatch.difference, Difference::Aborted | Difference::Transaction);
+        for &damage in effects(mismatch.difference).damage {
+            let mut add = |reach| all.push((cause.name, key, reach));
+            mismatch
+                .offsets
+                .iter()
+                .for_each(|&[first, last]| add(Reach::offsets(damage, first, last)));
+            let values = mismatch
+                .values
+                .iter()
+                .filter_map(|value| ctx.history.value_id(&Scalar::Int(*value)));
+            for slot in values.filter_map(|value| table.slot_of_record(None, value)) {
+                for place in table.places(slot) {
+                    add(Reach::record(ctx, damage, key, slot, table.offset_at(place)));
+                }
+                if let Some(writer) = Subject::record(ctx, Some(key), damage, Some(slot), None)
+                    .writer
+                    .filter(|_| spreads)
+                {
+                    add(Reach::Transaction { damage, writer });
+                }
+            }
+        }
+    }
+    all
+}

@@ -1,0 +1,127 @@
+//! The rows that say how the word of the tested clients compares with what passed the proxy, and how their driver ended. They hold
+//! what the recorder saw: a mismatch is no violation, but it may explain one.
+
+use crate::{History, Process};
+use serde::{Deserialize, Serialize};
+
+/// The function of these rows. Their process is the cluster.
+pub const FUNCTION: &str = "client-witness";
+
+/// The value of such a row.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "what", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Testimony {
+    /// A client's calls and its traffic differ.
+    Mismatch(Mismatch),
+    /// The comparison is over.
+    Compared {
+        /// How many records and answers were compared.
+        results: u64,
+        /// How many were not, because their client's traffic was not recognised or not readable.
+        missed: u64,
+    },
+    /// The driver's process ended during the run.
+    DriverEnded {
+        /// The end of its standard error.
+        output: Vec<String>,
+    },
+}
+
+/// How a client's calls differ from its traffic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Difference {
+    /// It returned records that a Fetch response had listed as aborted.
+    Aborted,
+    /// It returned transaction markers as records.
+    Marker,
+    /// It returned records that were in no Fetch response.
+    NotFetched,
+    /// It passed over offsets that no Fetch response had shown to be empty.
+    Skipped,
+    /// It went back, and no response had told it to.
+    Repeated,
+    /// It kept returning nothing, although it had fetched records.
+    Withheld,
+    /// The outcome of a send is that of no Produce response.
+    Outcome,
+    /// Two different batches had one sequence number.
+    SequenceReused,
+    /// A record was sent again under another producer id, epoch or sequence number.
+    SentAgain,
+    /// Records got their sequence numbers in another order than that of their sends.
+    Reordered,
+    /// Produce requests asked for fewer acknowledgements than the settings.
+    Acks,
+    /// Batches had no producer id, although the settings ask for idempotence.
+    Idempotence,
+    /// Fetch requests asked for uncommitted records, although the settings do not.
+    Isolation,
+    /// A transaction ended otherwise than it was asked to or said to, or records were sent outside theirs.
+    Transaction,
+    /// It committed other offsets than it was asked to, or reported a commit that no response confirms.
+    Commit,
+    /// It returned an offset that was in no response.
+    Offset,
+    /// It went on as if nothing were committed after OffsetFetch had failed.
+    ErrorIgnored,
+}
+
+/// One difference, with all that it concerns in one topic-partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Mismatch {
+    /// Its kind.
+    pub difference: Difference,
+    /// The name and the version of the client's library.
+    pub library: String,
+    /// The topic-partition.
+    pub key: String,
+    /// What the frames said, in the protocol's terms. Only the first mismatches of a kind have it.
+    #[serde(default)]
+    pub frames: String,
+    /// The offsets, as ranges that include both ends.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub offsets: Vec<[i64; 2]>,
+    /// The values that were sent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub values: Vec<i64>,
+    /// When calls of consumers returned it, in nanoseconds of the history.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub times: Vec<i64>,
+}
+
+impl Mismatch {
+    /// One that concerns nothing yet.
+    #[must_use]
+    pub fn new(difference: Difference, key: &str, frames: String) -> Self {
+        let (offsets, values, times, library) = Default::default();
+        Mismatch { difference, library, key: key.to_owned(), frames, offsets, values, times }
+    }
+
+    /// Adds the offsets from `first` to `last`.
+    #[must_use]
+    pub fn at(mut self, first: i64, last: i64) -> Self {
+        self.offsets.push([first, last]);
+        self
+    }
+
+    /// Adds values.
+    #[must_use]
+    pub fn of(mut self, values: impl IntoIterator<Item = i64>) -> Self {
+        self.values.extend(values);
+        self
+    }
+}
+
+impl Testimony {
+    /// That of this row, if it is one.
+    #[must_use]
+    pub fn at(history: &History, row: usize) -> Option<Testimony> {
+        let is_one =
+            history.process(row) == Some(Process::Cluster) && history.f(row).as_str() == FUNCTION;
+        Testimony::deserialize(history.json(row).filter(|_| is_one)?).ok()
+    }
+}

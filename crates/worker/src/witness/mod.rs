@@ -1,0 +1,157 @@
+//! The second witness of a run: holds what each client was asked and what it returned against what passed the proxy.
+//!
+//! A result agrees if any of that client's responses bears it out, since the proxy cannot know which of them the client still waited
+//! for. Only mismatches go into the history. The first messages themselves go into `wire.jsonl` beside it.
+
+mod clients;
+mod fetched;
+mod reading;
+#[cfg(test)]
+mod tests;
+mod writing;
+
+pub(crate) use clients::{Owner, member, pair};
+
+use crate::recorder::{Draft, Recorder, RecorderError};
+use parking_lot::Mutex;
+use perjury_cluster::proxy::wire::{Message, Wire};
+use perjury_history::witness::{Difference, FUNCTION, Mismatch, Testimony};
+use perjury_history::{F, Kind, Payload, Process};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{BufWriter, Write};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+const JOURNAL: &str = "wire.jsonl";
+const JOURNAL_BYTES_MAX: u64 = 16 << 20;
+/// How many mismatches of one kind keep the text of their frames. The rest are merged by topic-partition.
+const DETAILED_MAX: usize = 200;
+/// How many offsets, values and times those of one kind may have together.
+const ITEMS_MAX: usize = 200_000;
+
+/// The mismatches of one kind.
+#[derive(Debug, Default)]
+struct Found {
+    /// By library, topic-partition and frames.
+    all: BTreeMap<[String; 3], Mismatch>,
+    items: usize,
+}
+
+/// What the clients of one run share.
+#[derive(Debug)]
+pub struct Witness {
+    wire: Arc<Wire>,
+    recorder: Arc<Recorder>,
+    journal: Mutex<Option<BufWriter<File>>>,
+    journal_bytes: AtomicU64,
+    found: Mutex<BTreeMap<Difference, Found>>,
+    compared: AtomicU64,
+    missed: AtomicU64,
+}
+
+impl Witness {
+    /// One for the clients behind this proxy.
+    #[must_use]
+    pub fn new(wire: Arc<Wire>, recorder: Arc<Recorder>) -> Self {
+        let file = File::create(recorder.path().with_file_name(JOURNAL));
+        let file = file.inspect_err(|error| tracing::warn!(%error, "the run will lack {JOURNAL}"));
+        let (journal_bytes, found, compared, missed) = Default::default();
+        Witness {
+            wire,
+            recorder,
+            journal: Mutex::new(file.ok().map(BufWriter::new)),
+            journal_bytes,
+            found,
+            compared,
+            missed,
+        }
+    }
+
+    fn write(&self, process: u32, broker: i32, message: &Message) {
+        #[derive(Serialize)]
+        struct Line<'a> {
+            time: i64,
+            process: u32,
+            broker: i32,
+            #[serde(flatten)]
+            message: &'a Message,
+        }
+        let is_idle = match message {
+            Message::FetchResponse(one) => one.error_code == 0 && one.batches.end.is_none(),
+            other => matches!(other, Message::Other),
+        };
+        if is_idle || self.journal_bytes.load(Relaxed) > JOURNAL_BYTES_MAX {
+            return;
+        }
+        let mut line =
+            serde_json::to_vec(&Line { time: self.recorder.now(), process, broker, message })
+                .unwrap_or_default();
+        line.push(b'\n');
+        if self.journal_bytes.fetch_add(line.len() as u64, Relaxed) + line.len() as u64
+            <= JOURNAL_BYTES_MAX
+        {
+            // No verdict depends on it, and the history reports a full disk.
+            self.journal.lock().take_if(|file| file.write_all(&line).is_err());
+        }
+    }
+
+    fn note(&self, library: &str, mut new: Mismatch) {
+        let mut found = self.found.lock();
+        let Found { all, items } = found.entry(new.difference).or_default();
+        *items += new.offsets.len() + new.values.len() + new.times.len();
+        if *items > ITEMS_MAX {
+            return;
+        }
+        if all.len() >= DETAILED_MAX {
+            new.frames.clear();
+        }
+        let kept = all.entry([library.to_owned(), new.key.clone(), new.frames.clone()]);
+        let kept = kept.or_insert_with(|| Mismatch::new(new.difference, &new.key, new.frames));
+        library.clone_into(&mut kept.library);
+        kept.offsets.extend(new.offsets);
+        kept.values.extend(new.values);
+        kept.times.extend(new.times);
+    }
+
+    /// Records what it has seen. Call it when the tested clients have ended.
+    ///
+    /// # Errors
+    /// When an event cannot be recorded.
+    pub fn testify(&self) -> Result<(), RecorderError> {
+        drop(self.journal.lock().take());
+        let found = std::mem::take(&mut *self.found.lock());
+        for mut one in found.into_values().flat_map(|kind| kind.all.into_values()) {
+            one.offsets.sort_unstable();
+            one.offsets.dedup_by(|next, kept| {
+                let touches = next[0] <= kept[1].saturating_add(1);
+                kept[1] = if touches { kept[1].max(next[1]) } else { kept[1] };
+                touches
+            });
+            for list in [&mut one.values, &mut one.times] {
+                list.sort_unstable();
+                list.dedup();
+            }
+            record(&self.recorder, &Testimony::Mismatch(one))?;
+        }
+        record(
+            &self.recorder,
+            &Testimony::Compared {
+                results: self.compared.load(Relaxed),
+                missed: self.missed.load(Relaxed),
+            },
+        )
+    }
+}
+
+pub(crate) fn record(recorder: &Recorder, testimony: &Testimony) -> Result<(), RecorderError> {
+    let value = Payload::Json(serde_json::to_value(testimony)?);
+    recorder.record(Draft::new(Process::Cluster, Kind::Info, F::parse(FUNCTION), value)).map(drop)
+}
+
+/// The value of a record on the wire, if it is one of this topic-partition's and intact.
+fn value_of(record: &perjury_records::Record, key: &str) -> Option<i64> {
+    let payload = record.value.as_ref().or_else(|| record.headers.values().next()?.as_ref())?;
+    crate::payload::intact(payload, record.key.as_deref()?, key)
+}
