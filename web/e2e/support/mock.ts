@@ -347,6 +347,7 @@ export const CHOICES: PlanChoices = {
   clusters_file: "/etc/perjury/clusters.toml",
   problem: null,
   applications: [],
+  clients: ["librdkafka", "java", "kafkajs"],
   kafka_version: "4.4.0",
   workloads: [
     { name: "queue", what: "send unique values and poll them" },

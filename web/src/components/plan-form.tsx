@@ -89,6 +89,7 @@ export function PlanForm({ toml, change, ready, mine, setMine, hinder }: Props) 
             </Labelled>
           </div>
         )}
+        {app === "" && <Library wanted={wanted} clients={choices.data?.clients ?? []} set={set} />}
         {app !== "" ? (
           <p class="quiet">It is crashed at every point that matters, each time with a new broker.</p>
         ) : wanted.audit === undefined ? (
@@ -227,6 +228,38 @@ interface TestedProps {
   wanted: Wanted;
   workloads: PlanChoices["workloads"];
   set: (next: Partial<Omit<Wanted, "elsewhere">>) => void;
+}
+
+function Library({ wanted, clients, set }: Omit<TestedProps, "workloads"> & { clients: string[] }) {
+  const { client, clientVersion, elsewhere } = wanted;
+  return (
+    <div class="form-row">
+      <Labelled label="Client library" elsewhere={elsewhere.has("client")}>
+        <select
+          value={client}
+          disabled={elsewhere.has("client")}
+          onChange={(e) => set({ client: e.currentTarget.value, clientVersion: "" })}
+        >
+          {[...new Set(["", ...clients, client])].map((name) => (
+            <option key={name} value={name}>
+              {name || "the default"}
+            </option>
+          ))}
+        </select>
+      </Labelled>
+      {client !== "" && client !== "librdkafka" && (
+        <Labelled label="Its release" elsewhere={elsewhere.has("clientVersion")}>
+          <Typed
+            type="text"
+            value={clientVersion}
+            placeholder="the newest known"
+            disabled={elsewhere.has("clientVersion")}
+            commit={(text) => set({ clientVersion: text.trim() })}
+          />
+        </Labelled>
+      )}
+    </div>
+  );
 }
 
 const ACKS: Record<string, string> = {

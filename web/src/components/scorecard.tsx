@@ -138,7 +138,8 @@ export function Grounds({ card, linked = false }: { card: Scorecard; linked?: bo
             {capital(breach.harm ?? breach.title)}
             {breach.party && ` (at fault: the ${breach.party})`}
           </strong>
-          {breach.example} {breach.cause} {breach.published} {breach.repetition && REPETITIONS[breach.repetition]}
+          {breach.example} {breach.cause} {breach.at_fault && `At fault: ${breach.at_fault}.`} {breach.published}{" "}
+          {breach.repetition && REPETITIONS[breach.repetition]}
           <span class="run-line mono">
             {linked ? <Link href={`/runs/${runPath(breach.run)}`}>{breach.run}</Link> : breach.run}
           </span>

@@ -8,6 +8,7 @@ import { lookOf } from "../lib/ledger";
 import { currentCase } from "../lib/report";
 import { clusterOf } from "../lib/words";
 import { Answer, Headline } from "./answer";
+import { AtFault } from "./at-fault";
 import { Prose, When } from "./basics";
 import { KnownFindings } from "./findings";
 import { CaseOf } from "./proof";
@@ -71,6 +72,7 @@ export function Verdict({ drawn }: { drawn: boolean }) {
           </dl>
           <Beside report={report} />
           {drawn && <Picture report={report} />}
+          <AtFault report={report} />
           <Unproved report={report} />
           <Exceptions report={report} />
           {summary.violations > 0 && <KnownFindings run={summary} />}
@@ -157,14 +159,16 @@ function Picture({ report }: { report: Report }) {
   );
 }
 
-/** The internal errors that brokers logged, each with its stack trace. */
+/** The internal errors that brokers logged and the crashes of clients, each with its stack trace. */
 function Exceptions({ report }: { report: Report }) {
-  const logged = (report.findings ?? []).filter((f) => f.anomaly === "broker-exception");
+  const logged = (report.findings ?? []).filter((f) => ["broker-exception", "client-crash"].includes(f.anomaly));
   return (
     <>
       {logged.map((finding) => (
         <details key={finding.signature} class="stack-trace">
-          <summary>Warning: {finding.why}</summary>
+          <summary>
+            {finding.anomaly === "client-crash" ? "The stack trace of the crash" : `Warning: ${finding.why}`}
+          </summary>
           <pre>{finding.chain[0]?.line}</pre>
         </details>
       ))}

@@ -9,6 +9,8 @@ export interface Wanted {
   cluster: string;
   version: string;
   nodes: number;
+  client: string;
+  clientVersion: string;
   workload: string;
   duration: string;
   seeds: number;
@@ -24,6 +26,8 @@ const KEYS = {
   cluster: "cluster",
   version: "cluster_version",
   nodes: "nodes",
+  client: "client",
+  clientVersion: "client_version",
   workload: "workload",
   duration: "time_limit",
   acks: "acks",
@@ -67,6 +71,8 @@ export function wantedOf(toml: string): Wanted | null {
     cluster: text(said("cluster"), "testbed"),
     version: text(said("version"), ""),
     nodes: typeof nodes === "number" ? nodes : 3,
+    client: text(said("client"), ""),
+    clientVersion: text(said("clientVersion"), ""),
     workload: text(said("workload"), "queue"),
     duration: text(said("duration"), "30s"),
     seeds: seedsOf(plan["seeds"]),
