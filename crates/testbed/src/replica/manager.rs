@@ -230,6 +230,7 @@ impl ReplicaManager {
             if let Some(hosted) = hosted.remove(&key) {
                 hosted.cancel.cancel();
                 let partition = &hosted.partition;
+                partition.retire();
                 fs::remove_dir_all(self.dir(&key.0, partition.topic_id, key.1))?;
             }
         }

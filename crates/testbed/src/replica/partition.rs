@@ -224,6 +224,14 @@ impl Partition {
         Ok(())
     }
 
+    /// Ends its role for good. Fetches and requests that are under way must not write to the directory of a deleted topic.
+    pub(crate) fn retire(&self) {
+        let mut state = self.lock();
+        state.role = Role::Follower;
+        state.epoch = i32::MAX;
+        self.publish(&mut state);
+    }
+
     /// From now on this replica, which was deposed, leads for readers only.
     pub(crate) fn haunt(&self) {
         let mut state = self.lock();

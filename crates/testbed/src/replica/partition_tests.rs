@@ -70,6 +70,15 @@ fn open_transaction(bugs: &[Bug]) -> (TempDir, Partition) {
 }
 
 #[test]
+fn a_fetch_that_outlasts_its_topic_is_no_failure_of_the_disk() {
+    let (dir, partition) = replica(&[]);
+    partition.apply(&state(2, 0), 1).unwrap();
+    partition.retire();
+    drop(dir);
+    assert_eq!(partition.replicate(0, &batch_of("late", None).0, 1, 1).unwrap(), None);
+}
+
+#[test]
 fn the_stable_offset_waits_for_the_marker_on_all_replicas() {
     let (_dir, partition) = open_transaction(&[]);
     let fetched = read(&partition, Isolation::ReadCommitted);
