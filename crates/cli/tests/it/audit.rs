@@ -182,22 +182,15 @@ fn history(run: &Path) -> Vec<Value> {
 #[test]
 fn workloads_share_a_cluster_and_its_faults_and_keep_their_own_histories() {
     let (_turn, store) = (turn(), tempfile::tempdir().unwrap());
-    let options = [
-        "--time-limit",
-        "45s",
-        "--rate",
-        "60",
-        "-c",
-        "6",
-        "--seed",
-        "1",
-        "--faults",
-        "kill,drop-response",
-        "-o",
-        "json",
-    ];
-    let card = json(&audit(store.path(), &options));
-    assert_eq!(card["findings"], serde_json::json!([]), "{card:#}");
+    let options =
+        ["--rate", "60", "-c", "6", "--seed", "1", "--faults", "kill,drop-response", "-o", "json"];
+    // On a busy machine the first round leaves no time for a second.
+    let card = ["45s", "120s"]
+        .into_iter()
+        .map(|limit| json(&audit(store.path(), &[&options[..], &["--time-limit", limit]].concat())))
+        .inspect(|card| assert_eq!(card["findings"], serde_json::json!([]), "{card:#}"))
+        .find(|card| card["search"]["rounds"] != 1)
+        .expect("an audit has a second round");
     let runs = runs_of(store.path(), &card);
     let steps = |run: &Path, f: &str| {
         let own =
