@@ -87,28 +87,42 @@ pub fn record_key(value: i64) -> Cow<'static, str> {
 /// A payload that cannot be read at all yields a value that holds its first bytes in hexadecimal, so that it is
 /// reported and never taken for another value.
 pub fn decode(bytes: &[u8], polled_from: &str, meta: &mut RecordMeta) -> Scalar {
-    let Some((value, key, intact)) = std::str::from_utf8(bytes).ok().and_then(parse) else {
+    let Some(parsed) = std::str::from_utf8(bytes).ok().and_then(parse) else {
         meta.corrupt = Some("payload".into());
         let hex: String = bytes.iter().take(24).map(|b| format!("{b:02x}")).collect();
         return Scalar::from(format!("corrupt:{hex}"));
     };
-    if !intact {
-        meta.corrupt = Some("checksum".into());
-    } else if key != polled_from {
-        meta.corrupt = Some(format!("partition: sent to {key}"));
-    } else if meta.key.as_deref() != Some(&record_key(value)) {
-        meta.corrupt = Some("key".into());
+    if let Some(flaw) = parsed.flaw(meta.key.as_deref().map(str::as_bytes), polled_from) {
+        meta.corrupt = Some(flaw);
     }
-    Scalar::Int(value)
+    Scalar::Int(parsed.value)
 }
 
 /// The value of a record in which [`decode`] would find nothing wrong.
 pub(crate) fn intact(bytes: &[u8], own_key: &[u8], polled_from: &str) -> Option<i64> {
-    let (value, key, is_intact) = parse(std::str::from_utf8(bytes).ok()?)?;
-    (is_intact && key == polled_from && own_key == record_key(value).as_bytes()).then_some(value)
+    let parsed = parse(std::str::from_utf8(bytes).ok()?)?;
+    parsed.flaw(Some(own_key), polled_from).is_none().then_some(parsed.value)
 }
 
-fn parse(text: &str) -> Option<(i64, &str, bool)> {
+struct Parsed<'a> {
+    value: i64,
+    sent_to: &'a str,
+    matches_checksum: bool,
+}
+
+impl Parsed<'_> {
+    fn flaw(&self, own_key: Option<&[u8]>, polled_from: &str) -> Option<String> {
+        if !self.matches_checksum {
+            Some("checksum".into())
+        } else if self.sent_to != polled_from {
+            Some(format!("partition: sent to {}", self.sent_to))
+        } else {
+            (own_key != Some(record_key(self.value).as_bytes())).then(|| "key".into())
+        }
+    }
+}
+
+fn parse(text: &str) -> Option<Parsed<'_>> {
     let (body, crc) = text.rsplit_once(' ')?;
     let crc = crc.strip_prefix("c=")?;
     let intact =
@@ -116,7 +130,7 @@ fn parse(text: &str) -> Option<(i64, &str, bool)> {
     let mut fields = body.split(' ');
     let value = fields.next()?.strip_prefix("v=")?.parse().ok()?;
     let key = fields.nth(2)?.strip_prefix("k=")?;
-    Some((value, key, intact))
+    Some(Parsed { value, sent_to: key, matches_checksum: intact })
 }
 
 #[cfg(test)]

@@ -63,7 +63,7 @@ pub(crate) struct Replay {
     /// Use this client library instead, to see whether a finding is the client's: any that `perjury run` takes.
     #[arg(long, value_name = "NAME", conflicts_with = "at")]
     client: Option<String>,
-    /// Version of Apache Kafka's Java client.
+    /// Version of that library.
     #[arg(long, value_name = "VERSION", conflicts_with = "at")]
     client_version: Option<String>,
     /// Use the driver that this shell command starts instead.

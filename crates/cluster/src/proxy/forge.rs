@@ -4,6 +4,7 @@ use super::decode;
 use super::frame::{Frame, RequestHead};
 use super::rewrite::{self, RewriteError, edit, encode};
 use super::rules::Scope;
+use super::tap::Fate;
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::add_partitions_to_txn_response::{
@@ -19,6 +20,18 @@ use kafka_protocol::messages::txn_offset_commit_response::{
 use kafka_protocol::messages::*;
 
 type Forged = Result<Option<Frame>, RewriteError>;
+
+/// The error for a Produce or an OffsetCommit that a tap turns down, of a kind that says that nothing was written.
+pub(super) fn for_tap(head: RequestHead, request: &Frame, fate: Fate) -> Forged {
+    let error = match (ApiKey::try_from(head.api), fate) {
+        // Clients split a batch that is too large, and give up a topic that they may not write. This error only fails the batch.
+        (Ok(ApiKey::Produce), Fate::Fail) => ResponseError::PolicyViolation,
+        (Ok(ApiKey::Produce), _) => ResponseError::NotEnoughReplicas,
+        (Ok(ApiKey::OffsetCommit), _) => ResponseError::CoordinatorLoadInProgress,
+        _ => return Err(RewriteError::of(head, format!("API {} cannot be refused", head.api))),
+    };
+    refusal(head, request, error.code())
+}
 
 /// The response that denies a whole request; none if the request wants no answer.
 pub(super) fn refusal(head: RequestHead, request: &Frame, code: i16) -> Forged {

@@ -149,7 +149,7 @@ impl Connection<'_> {
             let passage = self.tapped(head, &outgoing.frame).await;
             asked.passage = passage;
             if matches!(passage.fate, Fate::Refuse | Fate::Fail) {
-                let refusal = rewrite::refusal(head, &outgoing.frame, passage.fate);
+                let refusal = forge::for_tap(head, &outgoing.frame, passage.fate);
                 if self.forge(refusal, &asked, &down).await? {
                     continue;
                 }

@@ -3,7 +3,6 @@
 
 use super::decode;
 use super::frame::{Frame, RequestHead};
-use super::tap::Fate;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::api_versions_response::ApiVersion;
@@ -215,27 +214,6 @@ pub(super) fn forge_produce(
     let answer = ProduceResponse::default().with_responses(responses.collect());
     let header = ResponseHeader::default().with_correlation_id(head.correlation);
     encode(version, &header, &answer, &Bytes::new()).map(Some).map_err(failed)
-}
-
-/// An error for a Produce or an OffsetCommit, of a kind that says that nothing was written.
-pub(super) fn refusal(
-    head: RequestHead,
-    request: &Frame,
-    fate: Fate,
-) -> Result<Option<Frame>, RewriteError> {
-    if head.api == ApiKey::Produce as i16 {
-        // Clients split a batch that is too large, and give up a topic that they may not write. This error only fails the batch.
-        let error = if fate == Fate::Fail {
-            ResponseError::PolicyViolation
-        } else {
-            ResponseError::NotEnoughReplicas
-        };
-        return forge_produce(head, request, error.code());
-    }
-    if head.api != ApiKey::OffsetCommit as i16 {
-        return Err(RewriteError::of(head, format!("API {} cannot be refused", head.api)));
-    }
-    super::forge::refusal(head, request, ResponseError::CoordinatorLoadInProgress.code())
 }
 
 #[cfg(test)]

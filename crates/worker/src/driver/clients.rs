@@ -319,25 +319,18 @@ impl RemoteMember {
     async fn disturb(&mut self) -> Option<i32> {
         let ((partition, offset), topic) = (self.position.take()?, &self.topic);
         self.polls += 1;
-        // Both fail if the partition has gone meanwhile.
         if self.can_seek && self.polls.is_multiple_of(SEEK_EVERY) {
-            drop(
-                self.consumer
-                    .tell(
-                        Request::Seek { topic, offsets: &[(partition, offset)].into() },
-                        Duration::ZERO,
-                    )
-                    .await,
-            );
+            self.try_to(Request::Seek { topic, offsets: &[(partition, offset)].into() }).await;
         }
         let is_due = self.can_pause && self.polls.is_multiple_of(PAUSE_EVERY);
-        (is_due
-            && self
-                .consumer
-                .tell(Request::Pause { topic, partitions: &[partition] }, Duration::ZERO)
-                .await
-                .is_ok())
-        .then_some(partition)
+        let is_paused =
+            is_due && self.try_to(Request::Pause { topic, partitions: &[partition] }).await;
+        is_paused.then_some(partition)
+    }
+
+    /// Whether a request about a partition succeeds. It fails if the partition has gone meanwhile.
+    async fn try_to(&self, request: Request<'_>) -> bool {
+        self.consumer.tell(request, Duration::ZERO).await.is_ok()
     }
 }
 
@@ -375,14 +368,7 @@ impl Subscriber for RemoteMember {
                 .ask(Request::Poll, wait, "`records`, `events` or `member`", pick)
                 .await;
             if let Some(partition) = paused {
-                drop(
-                    self.consumer
-                        .tell(
-                            Request::Resume { topic: &self.topic, partitions: &[partition] },
-                            Duration::ZERO,
-                        )
-                        .await,
-                );
+                self.try_to(Request::Resume { topic: &self.topic, partitions: &[partition] }).await;
             }
             let events;
             (self.held, events, self.identity) = match answer {

@@ -213,10 +213,10 @@ impl Writing {
         };
         let mut found =
             if first.producer_id >= 0 { one.conflicts(key, &new, is_resent) } else { Vec::new() };
-        let values = Vec::from_iter(new.values.iter().flatten().copied());
         one.batches.push_front(new);
         one.batches.truncate(BATCHES_MAX);
-        found.extend(self.flaws(key, acks, first, &turns).map(|one| one.of(values.clone())));
+        let values = || self.partitions[key].batches[0].values.iter().flatten().copied();
+        found.extend(self.flaws(key, acks, first, &turns).map(|one| one.of(values())));
         found
     }
 

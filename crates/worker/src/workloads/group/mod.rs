@@ -191,9 +191,13 @@ impl GroupThread {
         Ok(GroupThread { shared, process: thread, instance, member, former: None, last })
     }
 
+    fn next_process(&self) -> u32 {
+        self.process + self.shared.plan.concurrency + 1
+    }
+
     /// The client of its next process.
     fn successor(&self) -> Result<Member, SessionError> {
-        let (shared, process) = (&self.shared, self.process + self.shared.plan.concurrency + 1);
+        let (shared, process) = (&self.shared, self.next_process());
         Ok(Member::new(shared.member(name(&shared.plan), self.instance.as_deref(), process)?))
     }
 
@@ -408,7 +412,7 @@ impl GroupThread {
             self.former =
                 Some(FormerMember { identity, name, offsets, due, tries_left: LATE_TRIES });
         }
-        self.process += self.shared.plan.concurrency + 1;
+        self.process = self.next_process();
         self.subscribe().await
     }
 
@@ -431,7 +435,7 @@ impl GroupThread {
         let fresh = self.successor()?;
         std::mem::replace(&mut self.member, fresh).abandon(silent);
         self.last.clear();
-        self.process += self.shared.plan.concurrency + 1;
+        self.process = self.next_process();
         Ok(())
     }
 
