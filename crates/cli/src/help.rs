@@ -97,6 +97,9 @@ const PAGES: &[Page] = &[
             "bugs",
             "time_limit",
             "fail_fast",
+            "cluster_version",
+            "client",
+            "accept_published",
             "upgrade_to",
             "show",
             "name",
@@ -151,6 +154,7 @@ const PAGES: &[Page] = &[
         examples: &[
             ("open", "the latest run"),
             ("open testbed-queue", "the latest run of this name"),
+            ("open audit", "the scorecard of an audit"),
         ],
         common: &[],
     },
@@ -162,7 +166,8 @@ const PAGES: &[Page] = &[
     Page {
         command: &["evidence"],
         examples: &[
-            ("evidence latest", "the latest run, as a zip"),
+            ("evidence", "the latest run, as a zip"),
+            ("evidence audit", "the worst finding of an audit"),
             ("evidence NAME --redact values,hosts", "with pseudonyms"),
         ],
         common: &[],

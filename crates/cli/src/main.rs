@@ -5,6 +5,7 @@
     reason = "a command line speaks through its two streams"
 )]
 
+mod audits;
 mod commands;
 mod consent;
 mod deprecated;
@@ -74,7 +75,7 @@ enum Command {
     Check(Box<commands::check::Args>),
     /// List the runs of a store, newest first, with what each has lost.
     Runs(commands::runs::Args),
-    /// Open the report of a run in a browser.
+    /// Open the report of a run or an audit in a browser.
     Open(commands::open::Args),
     /// Explain an anomaly, a cause, a fault, a workload or a bug of the embedded cluster.
     Explain(commands::explain::Args),

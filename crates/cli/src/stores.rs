@@ -1,5 +1,6 @@
 //! Opens the stores given on the command line, with advice when one cannot be used.
 
+use crate::audits::StoredAudit;
 use crate::exit::usage;
 use anyhow::Result;
 use perjury_store::{RunDir, RunId, Store};
@@ -46,11 +47,13 @@ pub(crate) fn typed(path: &Path) -> String {
     perjury_run::quoted(&if text.starts_with('-') { format!("./{text}") } else { text })
 }
 
-/// What the user means by a run: a path, or in the store `latest`, NAME/TIME, or NAME for the latest of that name.
+/// What the user means by a run: a path, or in the store `latest`, NAME/TIME, or NAME for the latest of that name. An
+/// audit's name or identifier means its run with the worst finding.
 pub(crate) fn located(run: &Path, store: &Path) -> PathBuf {
     let stored = [store.join(run).join("latest"), store.join(run)];
     stored
         .into_iter()
         .find(|place| !run.exists() && place.is_dir())
+        .or_else(|| Some(StoredAudit::named(run, store)?.worst_run(None)?.path().to_owned()))
         .unwrap_or_else(|| run.to_owned())
 }

@@ -61,6 +61,8 @@ pub(crate) enum Form {
     Markdown,
     /// A page in one file, which needs no server.
     Html,
+    /// JUnit XML, one test suite per run.
+    Junit,
 }
 
 /// The options of a run, as an audit understands them.
@@ -98,6 +100,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     output::write_styled(&match (args.output, &cards[..]) {
         (Form::Text, _) => scorecard::text(&cards, &args.store),
         (Form::Markdown, _) => markdown(&cards),
+        (Form::Junit, _) => junit(&cards, &args.store)?,
         (Form::Html, _) => perjury_evidence::page_with(&Scorecard::page_data(&cards))
             .context("the one-file page has no place for data")?,
         (Form::Json, [card]) => {
@@ -114,6 +117,17 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         if args.accept_published { card.verdict_without_published } else { card.verdict }
     };
     Ok(exit::of(cards.iter().map(verdict).max().unwrap_or_default()))
+}
+
+/// The runs of these audits in one document.
+fn junit(cards: &[Scorecard], store: &Path) -> Result<String> {
+    let campaigns = CampaignStore::open(Arc::new(stores::there(store)?))?;
+    let (first, others) = cards.split_first().context("there is no audit")?;
+    let mut all = campaigns.load(&first.id)?;
+    for card in others {
+        all.runs.extend(campaigns.load(&card.id)?.runs);
+    }
+    Ok(campaign::junit(campaigns.store(), &all))
 }
 
 /// An audit that the user asks for.

@@ -273,7 +273,7 @@ fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
     output::write_styled(&text_of(campaigns, &campaign)?)
 }
 
-fn junit(store: &Store, campaign: &Campaign) -> String {
+pub(super) fn junit(store: &Store, campaign: &Campaign) -> String {
     junit_of_all(campaign.runs.iter().map(|run| {
         let origin =
             Origin { suite: Some(run.summary.clone()), run: run.run.clone(), ..Origin::default() };

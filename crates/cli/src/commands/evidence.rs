@@ -1,5 +1,6 @@
 //! `perjury evidence`: one file that anyone can open, trust and check again.
 
+use crate::audits::StoredAudit;
 use crate::exit::{self, usage};
 use crate::output;
 use crate::stores;
@@ -16,6 +17,7 @@ use std::process::ExitCode;
 
 /// Arguments of `perjury evidence`.
 #[derive(clap::Args)]
+#[command(mut_arg("run", |run| run.required(false).default_value("latest")))]
 pub(crate) struct Args {
     #[command(flatten)]
     pub(super) what: EvidenceArgs,
@@ -28,12 +30,12 @@ pub(crate) struct Args {
 /// The source of the evidence and its options.
 #[derive(clap::Args)]
 pub(crate) struct EvidenceArgs {
-    /// The run: latest, a name, NAME/TIME, a directory, or a history file.
+    /// The run: latest, a name, NAME/TIME, a directory, a history file, or an audit for its worst finding.
     run: String,
     /// Directory that holds the runs, for a run given by name.
     #[arg(long, default_value = "store", env = "PERJURY_STORE")]
     store: PathBuf,
-    /// Anomaly to show, such as lost-write, or lost-write:2 for its second case [default: the worst one].
+    /// Finding or anomaly to show, such as lost-write, or lost-write:2 for its second case [default: the worst one].
     #[arg(long)]
     anomaly: Option<String>,
     /// What to replace by pseudonyms, comma-separated: values, hosts, keys. Recognised secrets are always removed.
@@ -83,6 +85,18 @@ impl EvidenceArgs {
 
     /// The store and the run that the argument means; `None` for a history file.
     fn stored(&self) -> Result<Option<(PathBuf, RunId)>> {
+        if let Some(wanted) = self.anomaly.as_deref()
+            && let Some(audit) = StoredAudit::named(Path::new(&self.run), &self.store)
+        {
+            let name = wanted.rsplit_once(':').map_or(wanted, |(name, _case)| name);
+            let run = audit.worst_run(Some(name)).ok_or_else(|| {
+                usage(format!(
+                    "no run of the audit {} shows {name}; `perjury findings` lists what was found",
+                    audit.campaign.id
+                ))
+            })?;
+            return Ok(Some((self.store.clone(), run.id().clone())));
+        }
         (!Path::new(&self.run).is_file()).then(|| find(&self.run, &self.store)).transpose()
     }
 }

@@ -2,10 +2,12 @@
 
 use super::evidence::{self, mended};
 use super::verify;
+use crate::audits::StoredAudit;
 use crate::exit::usage;
 use crate::{output, progress, stores};
-use anyhow::{Result, anyhow};
-use perjury_evidence::{EvidenceOptions, Source, report_page};
+use anyhow::{Context, Result, anyhow};
+use perjury_campaign::audit::Scorecard;
+use perjury_evidence::{EvidenceOptions, Source, page_with, report_page};
 use perjury_store::{EvidenceState, RunDir, Store, write_whole};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -22,7 +24,7 @@ const SCREENS: [&str; 4] = ["DISPLAY", "WAYLAND_DISPLAY", "BROWSER", "WSL_DISTRO
 /// Arguments of `perjury open`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The run: a directory, NAME/TIME in the store, NAME for the latest of that name, or a bundle of evidence.
+    /// The run: a directory, NAME/TIME in the store, NAME for the latest of that name, a bundle of evidence, or an audit for its scorecard.
     #[arg(default_value = "latest")]
     run: PathBuf,
     /// Directory that holds the runs.
@@ -50,6 +52,16 @@ fn page_of_run(args: &Args, quiet: bool) -> Result<PathBuf> {
     Ok(page)
 }
 
+/// The scorecard, in the folder of the audit's campaign.
+fn page_of_audit(audit: &StoredAudit) -> Result<PathBuf> {
+    let card = Scorecard::of(&audit.campaign).context("the campaign is no audit")?;
+    let html = page_with(&Scorecard::page_data(&[card]))
+        .context("the one-file page has no place for data")?;
+    let page = audit.campaigns.plan_file(&audit.campaign.id)?.with_file_name("scorecard.html");
+    evidence::write(&page, html.as_bytes())?;
+    Ok(page)
+}
+
 /// The page is made anew from the bundle's history, since the one inside is a stranger's script.
 fn page_of_bundle(path: &Path) -> Result<PathBuf> {
     let page = std::path::absolute(path)?.with_added_extension("html");
@@ -68,7 +80,10 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             }
             page_of_bundle(&args.run)?
         }
-        None => page_of_run(args, quiet)?,
+        None => match StoredAudit::named(&args.run, &args.store) {
+            Some(audit) => page_of_audit(&audit)?,
+            None => page_of_run(args, quiet)?,
+        },
     };
     let link = Url::from_file_path(&page).map_err(|()| anyhow!("{} has no URL", page.display()))?;
     output::write(link.as_str())?;

@@ -20,6 +20,7 @@ mod files;
 mod findings;
 mod first_mistakes;
 mod gitea;
+mod guesses;
 mod input;
 mod kafka;
 mod layouts;

@@ -1,0 +1,64 @@
+//! What users type and read after an audit, tried on recorded runs of Apache Kafka.
+
+use crate::support::{binary, ended, latest, stderr, stdout};
+use serde_json::{Value, json};
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
+/// The audit in the store of release 0.4.0.
+const AUDIT: &str = "audit-20270101T070141.227Z";
+
+/// What a command prints in this directory, where it must exit with this code.
+fn said(home: &Path, line: &str, code: i32) -> String {
+    let output = ended(binary().current_dir(home).arg("-q").args(line.split(' ')));
+    assert_eq!(output.status.code(), Some(code), "{line}: {}", stderr(&output));
+    if code == 254 { stderr(&output) } else { stdout(&output) }
+}
+
+/// Keeps a recording as a run, and returns its NAME/TIME.
+fn keep(home: &Path, name: &str) -> String {
+    fs::copy(format!("{TESTS}/recordings/{name}.jsonl.gz"), home.join("h.jsonl.gz")).unwrap();
+    said(home, &format!("check h.jsonl.gz --keep {name}"), 1);
+    format!("{name}/{}", latest(&home.join("store")).file_name().unwrap().display())
+}
+
+/// Unpacks a store with an audit, and changes its campaign.
+fn audit(home: &Path, change: impl FnOnce(&mut Value)) {
+    let archive = format!("{TESTS}/releases/0.4.0/store.tar.gz");
+    assert!(ended(Command::new("tar").current_dir(home).arg("xzf").arg(archive)).status.success());
+    let path = home.join(format!("store/.campaigns/{AUDIT}/campaign.json"));
+    let mut campaign: Value = fs::read_to_string(&path).unwrap().parse().unwrap();
+    change(&mut campaign);
+    fs::write(path, campaign.to_string()).unwrap();
+}
+
+#[test]
+fn an_audit_stands_for_its_scorecard_or_its_worst_run() {
+    let dir = tempfile::tempdir().unwrap();
+    let home = dir.path();
+    audit(home, |campaign| {
+        let runs = campaign["runs"].as_array_mut().unwrap();
+        for name in ["k44-compacted", "k36-txn"] {
+            let mut run = runs[0].clone();
+            run["index"] = json!(runs.len());
+            run["run"] = json!(keep(home, name));
+            runs.push(run);
+        }
+    });
+    for (line, code, expected) in [
+        ("check audit", 1, "4 deleted keys came back"),
+        (format!("check {AUDIT}").as_str(), 1, "4 deleted keys came back"),
+        ("open audit --no-browser", 0, "/scorecard.html"),
+        ("evidence audit --anomaly late-offset-commit", 0, "k36-txn-"),
+        ("evidence audit --anomaly zombie-write", 254, "no run of the audit"),
+        ("evidence -o lost.csv", 0, "lost.csv"),
+        ("audit --show -o junit", 2, "<failure type=\"lost-last-value\""),
+        ("campaign list -o json", 0, "\"name\": \"audit\""),
+        ("audit -h", 0, "--accept-published"),
+    ] {
+        let text = said(home, line, code);
+        assert!(text.contains(expected), "{line}: {text}");
+    }
+}
