@@ -160,7 +160,11 @@ const PAGES: &[Page] = &[
     },
     Page {
         command: &["explain"],
-        examples: &[("explain lost-write", "an anomaly"), ("explain not-on-disk", "a cause")],
+        examples: &[
+            ("explain lost-write", "an anomaly"),
+            ("explain not-on-disk", "a cause"),
+            ("explain faults", "all faults"),
+        ],
         common: &[],
     },
     Page {

@@ -77,7 +77,7 @@ enum Command {
     Runs(commands::runs::Args),
     /// Open the report of a run or an audit in a browser.
     Open(commands::open::Args),
-    /// Explain an anomaly, a cause, a fault, a workload or a bug of the embedded cluster.
+    /// Explain an anomaly, a cause, a promise, a fault, a workload or a bug; or list the faults.
     Explain(commands::explain::Args),
     /// Find out why a cluster would not start, and which faults can be injected; or compare two configurations.
     Doctor(Box<commands::doctor::Args>),
@@ -193,7 +193,12 @@ fn main() -> ExitCode {
 
 /// Reads the command line, and names the successors of its deprecated options.
 fn parse() -> Result<Args, clap::Error> {
-    let (mut command, words) = (help::command(), std::env::args_os().collect::<Vec<_>>());
+    let (mut command, mut words) = (help::command(), std::env::args_os().collect::<Vec<_>>());
+    // The options before a command take no values. An alias of clap's cannot carry an argument.
+    let first = words.iter().skip(1).position(|word| !word.as_encoded_bytes().starts_with(b"-"));
+    if let Some(at) = first.map(|at| at + 1).filter(|at| words[*at] == commands::explain::FAULTS) {
+        words.insert(at, "explain".into());
+    }
     let found = command.try_get_matches_from_mut(&words)?;
     deprecated::options(&command, &found, &words).iter().for_each(|line| deprecated::say(line));
     Args::from_arg_matches(&found)

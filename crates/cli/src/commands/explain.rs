@@ -4,18 +4,25 @@ use crate::exit::usage;
 use crate::output;
 use crate::style::{COLUMNS, capital, printable, wrapped};
 use anyhow::Result;
-use perjury_checker::{GlossaryEntry, glossary};
+use perjury_checker::{GlossaryEntry, glossary, promises};
 use perjury_history::FaultType;
-use perjury_report::catalogue::brief;
 use perjury_report::catalogue::published::Published;
+use perjury_report::catalogue::{self, brief};
+use perjury_report::promise::Promise;
 use perjury_testbed::Bug;
 use perjury_worker::workloads::Workload;
+use std::collections::BTreeSet;
 use std::process::ExitCode;
+
+/// The name that stands for all faults. It also works in the place of a command.
+pub(crate) const FAULTS: &str = "faults";
+/// The page with the table of reasons for an unknown verdict.
+const TROUBLESHOOTING: &str = include_str!("../../../../web/manual/troubleshooting.md");
 
 /// Arguments of `perjury explain`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// A name from a report or an option, such as lost-write.
+    /// A name from a report or an option, such as lost-write, durability or KAFKA-17754; faults lists all faults.
     name: String,
 }
 
@@ -31,6 +38,24 @@ pub(crate) fn facts(entry: &GlossaryEntry) -> [(&'static str, String); 6] {
     ]
 }
 
+/// The usual reasons for an unknown verdict, each with the manual's advice.
+fn reasons() -> impl Iterator<Item = (&'static str, String)> {
+    let table = TROUBLESHOOTING.lines().skip_while(|line| !line.starts_with("| reason |")).skip(2);
+    let rows = table.map_while(|row| row.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "));
+    rows.flat_map(|(codes, advice)| {
+        codes.split(", ").map(move |code| (code.trim_matches('`'), without_links(advice)))
+    })
+}
+
+/// Markdown with only the words of each link.
+fn without_links(text: &str) -> String {
+    let words = |part: &str| {
+        let (words, rest) = part.split_once("](")?;
+        Some(format!("{words}{}", rest.split_once(')')?.1))
+    };
+    text.split('[').map(|part| words(part).unwrap_or_else(|| part.to_owned())).collect()
+}
+
 /// Every name, with its paragraphs. Some names have two meanings.
 fn all() -> Vec<(&'static str, Vec<String>)> {
     let mut all = Vec::new();
@@ -40,16 +65,34 @@ fn all() -> Vec<(&'static str, Vec<String>)> {
         all.push((entry.name, [lead].into_iter().chain(facts).collect()));
     }
     for (name, text) in brief::all() {
-        let published = Published::of(name).map(|bug| bug.to_string());
-        all.push((name, [format!("Cause {name}: {text}.")].into_iter().chain(published).collect()));
+        let published = Published::of(name);
+        let mut paragraphs = vec![format!("Cause {name}: {text}.")];
+        paragraphs.extend(published.map(|bug| bug.to_string()));
+        if let Some((_, ticket)) = published.and_then(|bug| bug.link.split_once("/browse/")) {
+            all.push((ticket, paragraphs.clone()));
+        }
+        all.push((name, paragraphs));
+    }
+    for promise in Promise::ALL {
+        let names = catalogue::all().map(|entry| entry.name);
+        let names = Vec::from_iter(names.filter(|name| promises(name).contains(&promise)));
+        let lead = format!("Promise of {}. {}", promise.name(), promise.meaning());
+        all.push((promise.name(), vec![lead, format!("What breaks it: {}.", names.join(", "))]));
+    }
+    for (code, advice) in reasons() {
+        let lead = format!(
+            "Reason {code}: the verdict is unknown unless a promise was broken. The report says what is missing."
+        );
+        all.push((code, vec![lead, format!("What to do: {advice}")]));
     }
     for one in Workload::ALL.map(Workload::describe) {
         let finds = format!("It needs {}, and can find {}.", one.needs, one.finds.join(", "));
         all.push((one.name, vec![format!("Workload {}: {}.", one.name, one.what), finds]));
     }
-    all.extend(
-        FaultType::described().map(|(name, text)| (name, vec![format!("Fault {name}. {text}")])),
-    );
+    for (name, text) in FaultType::described() {
+        all.push((name, vec![format!("Fault {name}. {text}")]));
+        all.push((FAULTS, vec![format!("{name}: {text}")]));
+    }
     for bug in Bug::ALL {
         let lead = format!("Bug {} of the embedded cluster: {}.", bug.name(), bug.summary());
         all.push((
@@ -61,22 +104,26 @@ fn all() -> Vec<(&'static str, Vec<String>)> {
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode> {
-    let (all, wanted) = (all(), args.name.to_lowercase());
-    let meant = all.iter().filter(|(name, _)| name.to_lowercase() == wanted);
+    let key = |name: &str| name.to_lowercase().replace(' ', "-");
+    let (all, wanted, mut told) = (all(), key(&args.name), BTreeSet::new());
+    let meant = all.iter().filter(|(name, _)| key(name) == wanted);
     let texts = Vec::from_iter(
-        meant.flat_map(|(_, paragraphs)| paragraphs).map(|text| wrapped(text, COLUMNS).join("\n")),
+        meant
+            .flat_map(|(_, paragraphs)| paragraphs)
+            .filter(|text| told.insert(*text))
+            .map(|text| wrapped(text, COLUMNS).join("\n")),
     );
     if texts.is_empty() {
-        let near = Vec::from_iter(
-            all.iter().map(|(name, _)| *name).filter(|name| name.contains(&wanted)).take(10),
-        );
+        let names = BTreeSet::from_iter(all.iter().map(|(name, _)| *name));
+        let near =
+            Vec::from_iter(names.into_iter().filter(|name| key(name).contains(&wanted)).take(10));
         let hint = if near.is_empty() {
             "give a part of a name to list those that have it".to_owned()
         } else {
             format!("did you mean {}?", near.join(", "))
         };
         return Err(usage(format!(
-            "no anomaly, cause, fault, workload or bug is called {}; {hint}",
+            "no anomaly, cause, promise, fault, workload or bug is called {}; {hint}",
             printable(&args.name)
         )));
     }

@@ -62,3 +62,18 @@ fn an_audit_stands_for_its_scorecard_or_its_worst_run() {
         assert!(text.contains(expected), "{line}: {text}");
     }
 }
+
+#[test]
+fn tickets_promises_reasons_and_faults_are_explained() {
+    for (line, expected) in [
+        ("explain KAFKA-17754", "Cause late-end-of-transaction"),
+        ("explain durability", "lost-write"),
+        ("explain no-duplicates", "no second copy"),
+        ("explain no-fault-witnessed", "--faults"),
+        ("explain no-producer-log", "What to do: Give the missing files.\n"),
+        ("faults", "late-request: "),
+    ] {
+        let text = said(Path::new("."), line, 0);
+        assert!(text.contains(expected), "{line}: {text}");
+    }
+}
