@@ -45,7 +45,15 @@ pub(crate) fn print(
     // All forms but text and JSON are made to be passed on.
     let export = || export(report, path, header);
     let text = match output {
-        Output::Text => return write_styled(&summary::of(report, next)),
+        Output::Text => {
+            let dir = path.parent().filter(|_| path.ends_with("history.jsonl"));
+            let run = dir.and_then(crate::stores::run_at);
+            return write_styled(&summary::of(
+                report,
+                next,
+                run.as_ref().map(|(_, run)| run.path()),
+            ));
+        }
         Output::Markdown => export().markdown(),
         Output::Jira => export().jira(),
         Output::Junit => export().junit(),

@@ -108,7 +108,7 @@ fn findings(card: &Scorecard, store: &Path) -> Vec<String> {
         });
         let text = format!(
             "{}. {} {}",
-            breach.heading(),
+            breach.short_heading(),
             published.or(breach.cause.as_deref()).unwrap_or_default(),
             breach.repetition.and_then(Repetition::sentence).unwrap_or_default()
         );

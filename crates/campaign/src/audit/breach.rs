@@ -90,11 +90,25 @@ impl Breach {
     /// Its title, and who is at fault.
     #[must_use]
     pub fn heading(&self) -> String {
-        let title = capital(self.harm.as_ref().unwrap_or(&self.title));
+        let title = self.what_happened();
         match &self.party {
             Some(party) => format!("{title} (at fault: the {party})"),
             None if self.cause.is_none() => format!("{title} (unexplained)"),
             None => title,
         }
+    }
+
+    /// Its heading where `at_fault` follows, which names the party itself.
+    #[must_use]
+    pub fn short_heading(&self) -> String {
+        if self.party.is_some() && self.at_fault.is_some() {
+            self.what_happened()
+        } else {
+            self.heading()
+        }
+    }
+
+    fn what_happened(&self) -> String {
+        capital(self.harm.as_ref().unwrap_or(&self.title))
     }
 }

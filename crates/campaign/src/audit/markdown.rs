@@ -56,7 +56,7 @@ pub fn markdown(cards: &[Scorecard]) -> String {
             let gap = if at == 0 { "\n" } else { "" };
             lines.push(format!(
                 "{gap}- {}, `{}` in the run `{}`: {}",
-                text(&breach.heading()),
+                text(&breach.short_heading()),
                 breach.anomaly,
                 breach.run,
                 text(&told.join(" "))

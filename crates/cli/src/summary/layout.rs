@@ -8,19 +8,21 @@ use textwrap::core::display_width;
 pub(super) const INDENT: usize = 11;
 /// How many rows an entry that comes first gets before the others get their second.
 const FIRST_ROWS: usize = 3;
+/// The same for one that is of little use without its end.
+const WHOLE_ROWS: usize = 6;
 
 /// A text under a label. If rows are short it loses its end, so the most important part comes first.
 pub(super) struct Entry {
     label: &'static str,
     style: Style,
-    comes_first: bool,
+    first_rows: usize,
     rows: Vec<(String, Style)>,
 }
 
 impl Entry {
     /// An entry without text. Without a label it has the whole width.
     pub(super) fn new(label: &'static str, style: Style) -> Entry {
-        Entry { label, style, comes_first: false, rows: Vec::new() }
+        Entry { label, style, first_rows: 0, rows: Vec::new() }
     }
 
     /// Adds a text that begins in a row of its own.
@@ -31,7 +33,12 @@ impl Entry {
 
     /// Gives it the first claim on rows.
     pub(super) fn first(self) -> Entry {
-        Entry { comes_first: true, ..self }
+        Entry { first_rows: FIRST_ROWS, ..self }
+    }
+
+    /// Gives it the first claim on enough rows for a few sentences.
+    pub(super) fn whole(self) -> Entry {
+        Entry { first_rows: WHOLE_ROWS, ..self }
     }
 
     fn width(&self) -> usize {
@@ -63,7 +70,7 @@ pub(super) fn fit(entries: Vec<Entry>, rows: usize) -> Vec<Vec<String>> {
     // Every further row of every entry, by the round in which it is dealt.
     let mut claims: Vec<(usize, usize)> = Vec::new();
     for (at, entry) in entries.iter().enumerate() {
-        let round = |row: usize| if entry.comes_first && row < FIRST_ROWS { 0 } else { row };
+        let round = |row: usize| if row < entry.first_rows { 0 } else { row };
         claims.extend((1..entry.rows.len().min(rows)).map(|row| (round(row), at)));
     }
     claims.sort_unstable();

@@ -17,6 +17,7 @@ use perjury_checker::finding::Finding;
 use perjury_checker::ledger::{Fates, Tone};
 use perjury_checker::report::{Anomaly, Goal};
 use perjury_checker::{Judgement, Report, Verdict};
+use perjury_report::catalogue;
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::harm::{self, Harm};
 use perjury_report::party::AtFault;
@@ -55,8 +56,13 @@ impl Next {
     }
 }
 
-/// The summary of a report, with colours.
-pub(crate) fn of(report: &Report, next: &[Next]) -> String {
+/// The summary of a report, with colours. `run` is the directory of its run, if it has one.
+pub(crate) fn of(report: &Report, next: &[Next], run: Option<&Path>) -> String {
+    let replay = run.and_then(|_| deciding_replay(report));
+    let to_decide = run
+        .zip(replay.as_deref())
+        .map(|(dir, command)| Next("Replay", command.replacen("RUN", &stores::typed(dir), 1)));
+    let next = Vec::from_iter(to_decide.iter().chain(next));
     let mut entries =
         vec![Entry::new("", PLAIN).with(&report.headline, colour(report).bold()).first()];
     entries.extend(files(report));
@@ -66,12 +72,12 @@ pub(crate) fn of(report: &Report, next: &[Next]) -> String {
         entries.extend(observed(report));
         entries.extend(answer(report));
         entries.extend(report.ledger.as_ref().map(|ledger| fates(report, &ledger.fates)));
-        entries.extend(findings(report));
+        entries.extend(findings(report, replay.as_deref()));
     }
     entries.extend(reasons(report));
     entries.extend(goals(&report.goals));
     entries.extend(notes(report));
-    let below: usize = next.iter().map(Next::rows).sum();
+    let below: usize = next.iter().copied().map(Next::rows).sum();
     let mut fitted = layout::fit(entries, ROWS.saturating_sub(below + 1));
     if fitted.len() + next.len() > 1 {
         fitted[0].push(String::new());
@@ -118,12 +124,13 @@ fn answer(report: &Report) -> Vec<Entry> {
     let parts = [
         ("Records", Some(&answer.records), style),
         ("Writes", answer.availability.as_ref(), PLAIN),
-        ("Remedy", answer.remedy.as_ref(), PLAIN),
     ];
     let entry = |(label, text, style): (_, Option<&String>, _)| {
         Some(Entry::new(label, style).with(text?, style).first())
     };
-    parts.into_iter().filter_map(entry).collect()
+    let remedy =
+        answer.remedy.iter().map(|text| Entry::new("Remedy", PLAIN).with(text, PLAIN).whole());
+    parts.into_iter().filter_map(entry).chain(remedy).collect()
 }
 
 /// "6,928 acknowledged: 6,895 present (12 duplicated), 33 lost".
@@ -152,12 +159,13 @@ fn fates(report: &Report, fates: &Fates) -> Entry {
 /// An anomaly that is worth telling, with the finding that it heads.
 type Told<'a> = (&'a str, &'a Anomaly, Option<&'a Finding>);
 
-fn findings(report: &Report) -> Vec<Entry> {
+fn findings(report: &Report, replay: Option<&str>) -> Vec<Entry> {
     let headed = report.findings.iter().filter_map(|finding| {
         Some((finding.anomaly.as_str(), report.anomalies.get(&finding.anomaly)?, Some(finding)))
     });
     let others = report.by_severity().into_iter().map(|(name, anomaly)| (name, anomaly, None));
     let others = others.filter(|(name, ..)| !report.findings.iter().any(|f| f.is_about(name)));
+    let others = others.filter(|(name, anomaly, _)| !is_explained_move(name, anomaly, report));
     let mut all: Vec<Told<'_>> = headed.chain(others).filter(|(_, a, _)| !is_harmless(a)).collect();
     all.sort_by_key(judgement);
     // What breaks no promise and is no finding is only named.
@@ -167,7 +175,7 @@ fn findings(report: &Report) -> Vec<Entry> {
     let rest = main.split_off(main.len().min(FINDINGS_MAX));
     let mut entries: Vec<Entry> = main
         .iter()
-        .flat_map(|told| [Some(finding(told, report)), at_fault(told, report)])
+        .flat_map(|told| [Some(finding(told, report)), at_fault(told, report, replay)])
         .flatten()
         .collect();
     let mut also = Entry::new("Also", PLAIN);
@@ -189,8 +197,23 @@ fn findings(report: &Report) -> Vec<Entry> {
     entries
 }
 
-fn at_fault((.., finding): &Told<'_>, report: &Report) -> Option<Entry> {
-    Some(Entry::new("At fault", PLAIN).with(&AtFault::of(report, (*finding)?)?.to_string(), PLAIN))
+/// The command that helps to decide who is at fault. A report does not know its run, and calls it RUN.
+fn deciding_replay(report: &Report) -> Option<String> {
+    report.findings.iter().filter_map(|one| AtFault::of(report, one)).find_map(|who| {
+        who.evidence
+            .split('`')
+            .find(|part| part.starts_with("perjury replay RUN "))
+            .map(str::to_owned)
+    })
+}
+
+/// `replay` has a row of its own, where it is neither broken nor cut.
+fn at_fault((.., finding): &Told<'_>, report: &Report, replay: Option<&str>) -> Option<Entry> {
+    let mut text = AtFault::of(report, (*finding)?)?.to_string();
+    if let Some(command) = replay {
+        text = text.replace(&format!("`{command}`"), "the replay below");
+    }
+    Some(Entry::new("At fault", PLAIN).with(&text, PLAIN))
 }
 
 fn judgement((_, anomaly, finding): &Told<'_>) -> Judgement {
@@ -257,6 +280,14 @@ fn cases(name: &str, count: u64, report: &Report) -> Option<String> {
 /// What a contract prohibits is told, however harmless it is.
 fn is_harmless(anomaly: &Anomaly) -> bool {
     anomaly.harmless && anomaly.judgement != Judgement::Violation
+}
+
+/// Whether consumers skipped or went back, each time for a reason such as compaction: the contract prohibits all other cases.
+fn is_explained_move(name: &str, anomaly: &Anomaly, report: &Report) -> bool {
+    let rules = &report.contract.rules;
+    anomaly.judgement == Judgement::Allowed
+        && catalogue::entry(name).is_some_and(|entry| entry.clause.is_of_positions())
+        && rules.iter().any(|rule| rule.anomaly == name && rule.judgement == Judgement::Violation)
 }
 
 /// If there are violations, legal cases are not counted.

@@ -10,7 +10,7 @@ fn report(verdict: &str, more: Value) -> Report {
 fn plain(report: &Report) -> String {
     let next =
         Next::of_run(Path::new("store/demo-ack-before-replication/20260131T020000.000Z"), false);
-    anstream::adapter::strip_str(&of(report, &next)).to_string()
+    anstream::adapter::strip_str(&of(report, &next, None)).to_string()
 }
 
 fn anomaly(title: &str, judgement: &str) -> Value {
@@ -54,7 +54,7 @@ fn the_longest_report_fits_and_keeps_a_row_of_everything() {
             "{text}"
         );
         assert!(widths().all(|(line, w)| w <= COLUMNS || line.contains("perjury ")), "{text}");
-        assert!(!of(&report, &[]).contains("\u{1b}[2J"));
+        assert!(!of(&report, &[], None).contains("\u{1b}[2J"));
         for part in ["Records", "Remedy", "7 lost", "37 more findings", "38 more reasons", "missed"]
         {
             assert!(text.contains(part), "{part} is not in {text}");
@@ -98,7 +98,7 @@ fn only_the_ledger_counts_lost_records() {
 fn loss_that_is_allowed_is_amber_and_only_a_valid_run_is_green() {
     let headline = |verdict: &str, tone: &str, lost: u64| {
         let answer = json!({"tone": tone, "records": "Records."});
-        of(&report(verdict, json!({"answer": answer, "ledger": ledger(lost)})), &[])
+        of(&report(verdict, json!({"answer": answer, "ledger": ledger(lost)})), &[], None)
     };
     for (verdict, tone, lost, colour) in [
         ("valid", "good", 0, GREEN),

@@ -77,3 +77,26 @@ fn tickets_promises_reasons_and_faults_are_explained() {
         assert!(text.contains(expected), "{line}: {text}");
     }
 }
+
+#[test]
+fn a_summary_has_its_whole_remedy_and_names_the_run_to_replay() {
+    let home = tempfile::tempdir().unwrap();
+    let run = keep(home.path(), "k44-compacted");
+    let text = said(home.path(), "check latest", 1);
+    assert!(text.contains(&format!("perjury replay store/{run} --client java\n")), "{text}");
+    assert!(text.contains(" logs.\n") && text.lines().count() < 24, "{text}");
+    assert!(!text.contains("RUN") && !text.contains("poll-skip"), "{text}");
+}
+
+#[test]
+fn a_scorecard_names_the_party_once() {
+    let home = tempfile::tempdir().unwrap();
+    audit(home.path(), |campaign| {
+        campaign["audit"]["rounds"][0]["outcome"]["broken"]["durability"] = json!({
+            "run": "a/b", "anomaly": "lost-write", "title": "lost", "cases": 1,
+            "party": "protocol", "at_fault": "the protocol: the traffic shows it",
+        });
+    });
+    let text = said(home.path(), "audit --show", 1);
+    assert_eq!(text.matches("the protocol").count(), 1, "{text}");
+}
