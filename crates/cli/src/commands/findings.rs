@@ -3,9 +3,11 @@
 use crate::known::{cluster_word, word};
 use crate::output;
 use crate::stores;
+use crate::style::printable;
 use crate::text_or_json::TextOrJson;
 use anyhow::Result;
-use perjury_store::{FindingStatus, Index, KnownFinding};
+use perjury_campaign::DescribedFinding;
+use perjury_store::{FindingStatus, Index};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -23,7 +25,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     let index = Index::open(Arc::new(stores::there(&args.store)?))?;
     index.refresh()?;
-    let findings = index.findings()?;
+    let findings = DescribedFinding::all(index.store(), &index.findings()?);
     let text = if args.form.is_json() {
         serde_json::to_string_pretty(&findings)?
     } else {
@@ -37,17 +39,22 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
 }
 
 /// A readable line that `--known` parses. A fixed finding is a comment, so it counts as new if it comes back.
-fn line(known: &KnownFinding) -> String {
+fn line(finding: &DescribedFinding) -> String {
+    let DescribedFinding { known, title, harm, upstream } = finding;
     let (mark, status) = match known.status {
+        FindingStatus::Open if upstream.is_some() => ("", "known upstream"),
         FindingStatus::Open => ("", "open"),
         FindingStatus::Reported => ("", "reported"),
         FindingStatus::Fixed => ("# ", "fixed"),
         FindingStatus::Reopened => ("# ", "reopened: seen again after it was fixed"),
     };
     let (cluster, signature) = (cluster_word(&known.cluster), word(&known.finding.signature));
-    let ticket = known.ticket.as_ref().map_or_else(String::new, |ticket| format!(", {ticket}"));
+    let link = known.ticket.as_ref().or(upstream.as_ref());
+    let link = link.map_or_else(String::new, |link| format!(", {link}"));
+    let harm = if harm.is_empty() { String::new() } else { format!(": {harm}") };
+    let title = printable(title);
     format!(
-        "{mark}{cluster:<8} {signature:<28} # {status}, in {} of {} runs, last {}{ticket}",
+        "{mark}{cluster:<8} {signature:<28} # {status}, in {} of {} runs, last {}{link} · {title}{harm}",
         known.runs, known.of, known.last.run
     )
 }

@@ -100,3 +100,19 @@ fn a_scorecard_names_the_party_once() {
     let text = said(home.path(), "audit --show", 1);
     assert_eq!(text.matches("the protocol").count(), 1, "{text}");
 }
+
+#[test]
+fn a_finding_has_a_title_its_harm_and_its_published_bug() {
+    let dir = tempfile::tempdir().unwrap();
+    let home = dir.path();
+    keep(home, "k44-compacted");
+    let all: Value = said(home, "findings -o json", 0).parse().unwrap();
+    assert_eq!(all[0]["title"], "A replica was away until its tombstones had been removed");
+    assert_eq!(all[0]["harm"], "4 deleted keys came back");
+    assert_eq!(all[0]["status"], "open");
+    let text = said(home, "findings", 0);
+    assert!(text.contains("# known upstream, "), "{text}");
+    assert!(text.contains(all[0]["upstream"].as_str().unwrap()), "{text}");
+    fs::write(home.join("known"), text).unwrap();
+    said(home, "check latest --known known", 0);
+}

@@ -7,8 +7,9 @@ use crate::routes::params::{Body, InSharedRun, QueryParams, given};
 use axum::extract::State;
 use axum::{Extension, Json};
 use chrono::Utc;
+use perjury_campaign::DescribedFinding;
 use perjury_checker::finding::Finding;
-use perjury_store::{FindingStatus, KnownFinding, Triage, Triages};
+use perjury_store::{FindingStatus, Triage, Triages};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -25,7 +26,7 @@ pub(crate) struct FindingsQuery {
 /// Findings, most recently seen first.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct FindingList {
-    findings: Vec<KnownFinding>,
+    findings: Vec<DescribedFinding>,
 }
 
 /// The violations of all runs: one finding for each cluster and signature.
@@ -38,10 +39,11 @@ pub(crate) async fn list(
     let index = Arc::clone(&state.index);
     let found = tokio::task::spawn_blocking(move || -> Result<_, ApiError> {
         index.refresh()?;
-        Ok(match given(query.run) {
+        let known = match given(query.run) {
             Some(run) => index.findings_of(&run.parse()?)?,
             None => index.findings()?,
-        })
+        };
+        Ok(DescribedFinding::all(index.store(), &known))
     });
     Ok(Json(FindingList { findings: found.await?? }))
 }
@@ -119,7 +121,7 @@ pub(crate) async fn decide(
             ticket: given(ticket),
             decided: Utc::now(),
         })?;
-        Ok(index.findings()?)
+        Ok(DescribedFinding::all(&store, &index.findings()?))
     });
     Ok(Json(FindingList { findings: decided.await?? }))
 }

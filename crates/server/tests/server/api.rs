@@ -381,6 +381,7 @@ async fn a_finding_is_listed_once_and_says_what_became_of_it() {
         served.send(request)
     };
     let [known] = <[Value; 1]>::try_from(found(&served.ok("/api/v1/findings").await)).unwrap();
+    assert_eq!(known["title"], "Acknowledged before replication");
     assert_eq!(known["first"]["run"], "lost/20261123T120431.207Z");
     assert_eq!(
         (&known["runs"], &known["of"], &known["status"]),
