@@ -9,11 +9,16 @@
 //! Sources: GitHub REST API 2022-11-28, "Create an issue"; Gitea's OpenAPI description, `issueCreateIssue` and
 //! `issueCreateIssueAttachment`; Jira REST API v2, "Create issue" and "Add attachment".
 
+mod field;
+
+pub use field::Field;
+
 use crate::bundle::Bundle;
 use crate::hash::sha256;
 use perjury_checker::{Judgement, Report, Verdict};
 use perjury_render as render;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -114,6 +119,17 @@ pub enum TicketError {
         /// The form that it wants.
         form: &'static str,
     },
+    /// A field of an issue cannot be set.
+    #[error("the field {name:?} cannot be set: {why}")]
+    BadField {
+        /// Its name.
+        name: String,
+        /// What is wrong and what to do.
+        why: &'static str,
+    },
+    /// An issue type or a field was given for another tracker than Jira.
+    #[error("only jira takes an issue type and fields, and the tracker is {0}")]
+    NotJira(Tracker),
     /// The tracker's response is not a new issue.
     #[error("the response from {tracker} names no new issue: {answer}")]
     BadAnswer {
@@ -130,6 +146,10 @@ pub struct Target {
     tracker: Tracker,
     url: String,
     project: String,
+    issue_type: Option<String>,
+    fields: Vec<Field>,
+    /// The address for browsers, if it is not `url`.
+    site: Option<String>,
 }
 
 /// What is sent besides the text.
@@ -244,7 +264,14 @@ impl Target {
         if plain.is_some() && !is_loopback(authority) {
             return bad_url("the token would be sent in clear text: use https://");
         }
-        let target = Target { tracker, url: trimmed.to_owned(), project: project.to_owned() };
+        let target = Target {
+            tracker,
+            url: trimmed.to_owned(),
+            project: project.to_owned(),
+            issue_type: None,
+            fields: Vec::new(),
+            site: None,
+        };
         target.checked()
     }
 
@@ -284,6 +311,66 @@ impl Target {
         &self.project
     }
 
+    /// With the type of Jira's issues, by name or id, and their further fields. The default type is Bug.
+    ///
+    /// # Errors
+    /// [`TicketError::NotJira`], or [`TicketError::BadField`] for a field that is given twice.
+    pub fn with_fields(
+        self,
+        issue_type: Option<&str>,
+        fields: &[Field],
+    ) -> Result<Target, TicketError> {
+        let issue_type = issue_type.filter(|name| !name.is_empty()).map(str::to_owned);
+        if self.tracker != Tracker::Jira && (issue_type.is_some() || !fields.is_empty()) {
+            return Err(TicketError::NotJira(self.tracker));
+        }
+        let mut names = BTreeSet::new();
+        if let Some(twice) = fields.iter().find(|field| !names.insert(field.name.clone())) {
+            let why = "it is given twice; separate the names in a list by commas";
+            return Err(TicketError::BadField { name: twice.name.clone(), why });
+        }
+        Ok(Target { issue_type, fields: fields.to_vec(), ..self })
+    }
+
+    /// The type of Jira's issues, if one was given.
+    pub fn issue_type(&self) -> Option<&str> {
+        self.issue_type.as_deref()
+    }
+
+    /// Their further fields.
+    pub fn fields(&self) -> &[Field] {
+        &self.fields
+    }
+
+    /// Where to ask for Jira's own address, if `url` is that of Atlassian's gateway, which serves no pages.
+    pub fn server_info_url(&self) -> Option<String> {
+        (self.tracker == Tracker::Jira && self.url.contains("/ex/jira/"))
+            .then(|| format!("{}/rest/api/2/serverInfo", self.url))
+    }
+
+    /// With links to the site that this answer of [`Target::server_info_url`] names. Requests still go to the gateway.
+    pub fn with_site(&self, info: &Value) -> Option<Target> {
+        let site = Target::new(self.tracker, info["baseUrl"].as_str()?, &self.project).ok()?;
+        Some(Target { site: Some(site.url), ..self.clone() })
+    }
+
+    fn jira_issue(&self, ticket: &Ticket) -> Value {
+        let issue_type = match self.issue_type().unwrap_or("Bug") {
+            id if id.bytes().all(|b| b.is_ascii_digit()) => json!({"id": id}),
+            name => json!({"name": name}),
+        };
+        let mut fields = json!({
+            "project": {"key": self.project},
+            "issuetype": issue_type,
+            "summary": ticket.title,
+            "description": ticket.body,
+        });
+        for Field { name, value } in &self.fields {
+            fields[name] = value.clone();
+        }
+        json!({"fields": fields})
+    }
+
     /// The request that creates the issue.
     pub fn create(&self, ticket: &Ticket) -> Request {
         let Target { url, project, .. } = self;
@@ -305,12 +392,7 @@ impl Target {
             Tracker::Jira => (
                 format!("{url}/rest/api/2/issue"),
                 vec![("Accept", "application/json")],
-                json!({"fields": {
-                    "project": {"key": project},
-                    "issuetype": {"name": "Bug"},
-                    "summary": ticket.title,
-                    "description": ticket.body,
-                }}),
+                self.jira_issue(ticket),
             ),
         };
         Request { method: "POST", url, headers, body: Body::Json(body) }
@@ -328,7 +410,7 @@ impl Target {
             }),
             Tracker::Jira => answer["key"].as_str().map(|key| Created {
                 id: key.to_owned(),
-                url: format!("{}/browse/{key}", self.url),
+                url: format!("{}/browse/{key}", self.site.as_ref().unwrap_or(&self.url)),
             }),
         };
         let plain =

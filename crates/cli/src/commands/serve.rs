@@ -6,7 +6,7 @@ use crate::exit::usage;
 use crate::signals::Signals;
 use crate::stores;
 use anyhow::Result;
-use perjury_evidence::ticket::{Target, Tracker};
+use perjury_evidence::ticket::{Field, Target, Tracker};
 use perjury_run::{Clusters, MachineClusters};
 use perjury_server::{Server, UPLOAD_MIB};
 use perjury_store::Retention;
@@ -60,6 +60,12 @@ pub(super) struct Tickets {
     /// Project for the tickets: owner/repository, or a Jira project key.
     #[arg(long, env = "PERJURY_TRACKER_PROJECT", value_name = "PROJECT", requires = "tracker")]
     tracker_project: Option<String>,
+    /// Type of the issues in Jira, by name or id [default: Bug].
+    #[arg(long, env = "PERJURY_TRACKER_ISSUE_TYPE", value_name = "TYPE", requires = "tracker")]
+    tracker_issue_type: Option<String>,
+    /// Further field of the issues in Jira, such as components=core,clients. Repeatable; the value is text or JSON.
+    #[arg(long, env = "PERJURY_TRACKER_FIELD", value_name = "NAME=VALUE", requires = "tracker")]
+    tracker_field: Vec<Field>,
 }
 
 impl Tickets {
@@ -68,12 +74,17 @@ impl Tickets {
             tracker: Some(tracker),
             tracker_url: Some(url),
             tracker_project: Some(project),
+            tracker_issue_type: issue_type,
+            tracker_field: fields,
         } = self
         else {
             return Ok(None);
         };
         super::ticket::token(*tracker)?;
-        Target::new(*tracker, url, project).map(Some).map_err(|e| usage(e.to_string()))
+        Target::new(*tracker, url, project)
+            .and_then(|target| target.with_fields(issue_type.as_deref(), fields))
+            .map(Some)
+            .map_err(|e| usage(e.to_string()))
     }
 }
 

@@ -4,7 +4,9 @@ use crate::commands::evidence::{EvidenceArgs, mended, write};
 use crate::exit::{self, usage};
 use crate::output;
 use anyhow::{Context, Result, bail};
-use perjury_evidence::ticket::{Body, Request, Target, Ticket, Tracker, is_allowed, signature};
+use perjury_evidence::ticket::{
+    Body, Field, Request, Target, Ticket, Tracker, is_allowed, signature,
+};
 use perjury_evidence::{Bundle, bundle, https};
 use perjury_store::Triages;
 use serde_json::Value;
@@ -36,6 +38,12 @@ pub(crate) struct Args {
     /// Project for the issue: owner/repository, or a Jira project key.
     #[arg(long)]
     project: String,
+    /// Type of the issue in Jira, by name or id [default: Bug].
+    #[arg(long, value_name = "TYPE")]
+    issue_type: Option<String>,
+    /// Further field of the issue in Jira, such as components=core,clients. Repeatable; the value is text or JSON.
+    #[arg(long, value_name = "NAME=VALUE")]
+    field: Vec<Field>,
     /// Address of the run's page, to which the ticket links.
     #[arg(long, value_name = "URL", value_parser = link)]
     link: Option<String>,
@@ -69,6 +77,7 @@ pub(super) fn token(tracker: Tracker) -> Result<String> {
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let target = Target::new(args.tracker, &args.url, &args.project);
+    let target = target.and_then(|one| one.with_fields(args.issue_type.as_deref(), &args.field));
     let target = target.map_err(|e| usage(e.to_string()))?;
     let (source, wanted, key) = args.what.read()?;
     let subject = source.subject();
@@ -100,6 +109,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         return Ok(ExitCode::from(exit::VALID));
     }
     let sender = Sender::new(args.tracker)?;
+    let target = sender.with_site(target);
     let file = args.out.clone().unwrap_or_else(|| made.file_name.clone().into());
     // Before the ticket, so that none names evidence that does not exist.
     if args.out.is_some() || !args.tracker.takes_files() {
@@ -165,6 +175,7 @@ fn shown(request: &Request, tracker: Tracker) -> String {
 
 /// Sends requests with the token.
 struct Sender {
+    tracker: Tracker,
     agent: Agent,
     authorization: (&'static str, String),
 }
@@ -182,8 +193,24 @@ impl Sender {
             .user_agent(concat!("perjury/", env!("CARGO_PKG_VERSION")));
         let user = user.as_deref().filter(|u| !u.is_empty());
         Ok(Sender {
+            tracker,
             agent: config.build().into(),
             authorization: tracker.authorization(user, token.trim()),
+        })
+    }
+
+    /// Asks a gateway for the site behind it. A ticket with a poor link is better than none, so a failure is only noted.
+    fn with_site(&self, target: Target) -> Target {
+        let Some(url) = target.server_info_url() else { return target };
+        let (name, value) = &self.authorization;
+        let answer = self.agent.get(&url).header(*name, value).call();
+        let text = answer.and_then(|mut answer| answer.body_mut().read_to_string());
+        let info = text.ok().and_then(|text| text.parse::<Value>().ok());
+        target.with_site(&info.unwrap_or_default()).unwrap_or_else(|| {
+            output::to_stderr(&format!(
+                "note    {url} names no site, so the link leads to the gateway"
+            ));
+            target
         })
     }
 
@@ -223,6 +250,9 @@ impl Sender {
         let begin: String = text.chars().map(plain).take(300).collect();
         let hint = match status.as_u16() {
             301..=308 => "; redirects are not followed, so give the final address",
+            400 if self.tracker == Tracker::Jira => {
+                "; give what the project requires with --issue-type and --field (for a server, --tracker-issue-type and --tracker-field)"
+            }
             401 | 403 => "; the token is not valid there or may not create issues",
             404 => "; check --url and --project, and whether the token may see the project",
             _ => "",

@@ -210,6 +210,8 @@ pub(crate) async fn file_ticket(
         format!("--url={}", target.url()),
         format!("--project={}", target.project()),
     ];
+    command.extend(target.issue_type().map(|name| format!("--issue-type={name}")));
+    command.extend(target.fields().iter().map(|field| format!("--field={field}")));
     // Only the browser knows under which address this server is reached.
     let origin = headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin = origin.filter(|origin| origin.starts_with("http") && !origin.contains('['));
