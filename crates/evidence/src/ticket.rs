@@ -195,6 +195,8 @@ pub struct Created {
 pub struct Ticket {
     /// One line.
     pub title: String,
+    /// The title in the tracker's markup, for a text that stands alone.
+    pub heading: String,
     /// The text in the tracker's markup.
     pub body: String,
 }
@@ -216,9 +218,9 @@ impl Ticket {
             }
         };
         // Its first line is the title once more.
-        let (_, body) = text.split_once('\n').unwrap_or_default();
+        let (heading, body) = text.split_once('\n').unwrap_or_default();
         let body = body.trim_start().chars().take(BODY_CHARS_MAX).collect();
-        Ticket { title: export.title(), body }
+        Ticket { title: export.title(), heading: heading.to_owned(), body }
     }
 }
 

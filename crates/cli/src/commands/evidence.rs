@@ -5,11 +5,13 @@ use crate::exit::{self, usage};
 use crate::output;
 use crate::stores;
 use anyhow::{Context, Result};
+use perjury_evidence::ticket::{Ticket, Tracker};
 use perjury_evidence::{
     EvidenceError, EvidenceOptions, MASKED_VALUE, Redaction, SecretKey, Source, bundle,
     records_csv, report_page,
 };
 use perjury_store::{RunId, Store};
+use serde_json::json;
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -25,6 +27,9 @@ pub(crate) struct Args {
     /// written; if in .csv, the lost and duplicated records.
     #[arg(short = 'o', long = "out")]
     out: Option<PathBuf>,
+    /// Write nothing, and print the ticket for this kind of tracker as JSON, for the server's preview.
+    #[arg(long, hide = true, conflicts_with = "out")]
+    ticket_for: Option<Tracker>,
 }
 
 /// The source of the evidence and its options.
@@ -141,6 +146,13 @@ pub(super) fn mended(error: EvidenceError) -> anyhow::Error {
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let (source, wanted, key) = args.what.read()?;
+    if let Some(tracker) = args.ticket_for {
+        let made = bundle(source, &wanted, key.as_ref()).map_err(mended)?;
+        let Ticket { title, heading, body } = Ticket::new(tracker, &made);
+        let text = format!("{heading}\n\n{body}");
+        let ticket = json!({"title": title, "text": text, "attachment": made.file_name});
+        return output::write(&ticket.to_string()).map(|()| ExitCode::SUCCESS);
+    }
     let ending = args.out.as_ref().and_then(|out| Some(out.extension()?.to_str()?.to_lowercase()));
     if let (Some(out), Some("csv")) = (&args.out, ending.as_deref()) {
         if key.is_some() {

@@ -22,6 +22,7 @@ mod first_mistakes;
 mod gitea;
 mod guesses;
 mod input;
+mod jira;
 mod kafka;
 mod layouts;
 mod leftovers;

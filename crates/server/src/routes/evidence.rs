@@ -10,6 +10,7 @@ use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use perjury_checker::Report;
+use perjury_evidence::ticket::Tracker;
 use perjury_evidence::{OpenedBundle, Redaction, bundle_name};
 use perjury_history::{Header, jsonl};
 use perjury_privacy::Filter;
@@ -151,6 +152,9 @@ pub(super) fn saved(bytes: Vec<u8>, mime: &'static str, name: &str) -> Response 
 pub(crate) struct TicketQuery {
     /// `github` (the default, also for GitLab and Gitea) or `jira`.
     flavor: Option<String>,
+    /// A finding's signature or an anomaly. The ticket is then the one that a POST would file, without its link to this server, and
+    /// the default flavor is that of the server's tracker.
+    anomaly: Option<String>,
     /// What to redact, separated by commas: values, hosts, keys.
     redact: Option<String>,
     /// Whether to include the user's command lines, their programs' output and all properties, which may hold secrets.
@@ -160,7 +164,7 @@ pub(crate) struct TicketQuery {
 }
 
 /// The report as a ticket.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Ticket {
     /// One line of at most 80 characters.
     title: String,
@@ -172,7 +176,7 @@ pub(crate) struct Ticket {
 
 /// The report as a ticket that can be sent unchanged.
 #[utoipa::path(get, path = "/runs/{name}/{time}/ticket", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), TicketQuery),
-    responses((status = 200, description = "title and text", body = Ticket)))]
+    responses((status = 200, description = "title and text", body = Ticket), (status = 422, description = "the run shows no such anomaly")))]
 pub(crate) async fn ticket(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
@@ -248,7 +252,9 @@ async fn drawn(
     run: &RunDir,
     query: TicketQuery,
 ) -> Result<Ticket, ApiError> {
-    let draw: fn(&Export<'_>) -> String = match given(query.flavor).as_deref() {
+    let TicketQuery { flavor, anomaly, redact, include_private, include_application } = query;
+    let (flavor, anomaly) = (given(flavor), given(anomaly));
+    let draw: fn(&Export<'_>) -> String = match flavor.as_deref() {
         None | Some("github") => |export| export.markdown(),
         Some("jira") => |export| export.jira(),
         Some(other) => {
@@ -256,7 +262,10 @@ async fn drawn(
             return Err(ApiError::bad_request(message, "flavor is github or jira."));
         }
     };
-    let TicketQuery { redact, include_private, include_application, .. } = query;
+    if anomaly.is_some() {
+        let query = EvidenceQuery { anomaly, redact, include_private, include_application };
+        return preview(state, caller, run, query, flavor.as_deref()).await;
+    }
     let (checked, header) = match given(redact) {
         None => stored(state, caller, run).await?,
         redact => {
@@ -277,6 +286,25 @@ async fn drawn(
     let attachment = bundle_name(&id, &checked);
     (export.origin.run, export.origin.bundle) = (Some(id), Some(attachment.clone()));
     Ok(Ticket { title: export.title(), text: draw(&export), attachment })
+}
+
+/// The ticket as it would be filed. It quotes the hash of its bundle, so that is made too.
+async fn preview(
+    state: &AppState,
+    caller: &Caller,
+    run: &RunDir,
+    query: EvidenceQuery,
+    flavor: Option<&str>,
+) -> Result<Ticket, ApiError> {
+    let tracker = match (flavor, state.tracker.as_ref().map(|target| target.tracker())) {
+        (Some("jira"), _) | (None, Some(Tracker::Jira)) => Tracker::Jira,
+        (_, Some(Tracker::Github)) => Tracker::Github,
+        // Its tickets are plain Markdown.
+        _ => Tracker::Gitea,
+    };
+    let command = vec!["evidence".to_owned(), format!("--ticket-for={tracker}")];
+    let (said, _) = exported(state, caller, run, query, command).await?;
+    serde_json::from_str(&said).map_err(|e| ApiError::internal(format!("no ticket: {e}")))
 }
 
 async fn stored(

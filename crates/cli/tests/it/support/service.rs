@@ -4,7 +4,7 @@ use super::binary;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 use ureq::Agent;
 
 /// A service on a free port. It is stopped when its test ends, for whatever reason.
@@ -30,11 +30,15 @@ impl Service {
 
     /// The same with a place for its log.
     pub(crate) fn logging(store: &Path, args: &[&str], log: Stdio) -> Service {
-        let mut child = binary()
+        Service::of(binary().stderr(log), store, args)
+    }
+
+    /// The same from a command that has been prepared, as with variables.
+    pub(crate) fn of(program: &mut Command, store: &Path, args: &[&str]) -> Service {
+        let mut child = program
             .args(["serve", "--bind", "127.0.0.1:0", "--store", store.to_str().unwrap()])
             .args(args)
             .stdout(Stdio::piped())
-            .stderr(log)
             .spawn()
             .unwrap();
         let mut line = String::new();
