@@ -47,7 +47,8 @@ pub(crate) fn print(
     let text = match output {
         Output::Text => {
             let dir = path.parent().filter(|_| path.ends_with("history.jsonl"));
-            let run = dir.and_then(crate::stores::run_at);
+            let run =
+                dir.and_then(crate::stores::run_at).filter(|(_, run)| run.plan_path().is_file());
             return write_styled(&summary::of(
                 report,
                 next,

@@ -56,7 +56,7 @@ impl Next {
     }
 }
 
-/// The summary of a report, with colours. `run` is the directory of its run, if it has one.
+/// The summary of a report, with colours. `run` is the directory of its run, if that can be replayed.
 pub(crate) fn of(report: &Report, next: &[Next], run: Option<&Path>) -> String {
     let replay = run.and_then(|_| deciding_replay(report));
     let to_decide = run

@@ -82,6 +82,7 @@ fn tickets_promises_reasons_and_faults_are_explained() {
 fn a_summary_has_its_whole_remedy_and_names_the_run_to_replay() {
     let home = tempfile::tempdir().unwrap();
     let run = keep(home.path(), "k44-compacted");
+    fs::write(home.path().join("store/latest/plan.json"), "{}").unwrap();
     let text = said(home.path(), "check latest", 1);
     assert!(text.contains(&format!("perjury replay store/{run} --client java\n")), "{text}");
     assert!(text.contains(" logs.\n") && text.lines().count() < 24, "{text}");
