@@ -29,23 +29,31 @@ function visible(u: uPlot, start: number, end: number): boolean {
   return typeof min === "number" && typeof max === "number" && end / 1e9 >= min && start / 1e9 <= max;
 }
 
+/** More faults or leader changes than this would hide the data, so they retreat to the top edge until one zooms in. */
+const BANDS_MAX = 8;
+const LEADERS_MAX = 24;
+/** The height of their marks there, in CSS pixels. */
+const RAIL = 4;
+
 /** Fault bands behind everything; one that no witness confirmed is only outlined. */
 export function drawBands(u: uPlot, timeline: Timeline, colours: Palette): void {
   const { ctx, ratio, top, bottom, x } = area(u);
+  const bands = timeline.bands.filter((band) => visible(u, band.start, band.end));
+  const isCrowded = bands.length > BANDS_MAX;
+  const [y, height] = isCrowded ? [top - (RAIL + 2) * ratio, RAIL * ratio] : [top, bottom - top];
   ctx.save();
-  for (const band of timeline.bands) {
-    if (!visible(u, band.start, band.end)) continue;
+  for (const band of bands) {
     const [from, to] = [x(band.start), x(band.end)];
     const width = Math.max(ratio, to - from);
     if (band.witnessed !== false) {
-      ctx.fillStyle = colours.band;
-      ctx.fillRect(from, top, width, bottom - top);
+      ctx.fillStyle = isCrowded ? colours["band-edge"] : colours.band;
+      ctx.fillRect(from, y, width, height);
     } else {
       ctx.setLineDash([4 * ratio, 3 * ratio]);
     }
     ctx.strokeStyle = colours["band-edge"];
     ctx.lineWidth = ratio;
-    ctx.strokeRect(from, top, width, bottom - top);
+    ctx.strokeRect(from, y, width, height);
     ctx.setLineDash([]);
   }
   ctx.restore();
@@ -59,9 +67,11 @@ export function drawLeaders(u: uPlot, timeline: Timeline, colours: Palette): voi
   ctx.lineWidth = ratio;
   ctx.setLineDash([2 * ratio, 3 * ratio]);
   ctx.beginPath();
-  for (const { t } of timeline.leaders.filter((l) => visible(u, l.t, l.t))) {
+  const changes = timeline.leaders.filter((l) => visible(u, l.t, l.t));
+  const end = changes.length > LEADERS_MAX ? top + 2 * RAIL * ratio : bottom;
+  for (const { t } of changes) {
     ctx.moveTo(x(t), top);
-    ctx.lineTo(x(t), bottom);
+    ctx.lineTo(x(t), end);
   }
   ctx.stroke();
   ctx.restore();
@@ -217,11 +227,17 @@ function drawSpan(
   ratio: number,
   colours: Palette,
 ): void {
+  if (span.kind === "fault" && ctx.measureText(span.label).width + 8 * ratio > width) {
+    // Dozens of small outlined boxes blur into a pattern.
+    ctx.fillStyle = colours["band-edge"];
+    ctx.fillRect(x, y, width, height);
+    return;
+  }
   const full = span.kind === "leader" || span.kind === "ok";
   const colour = full
     ? colours.ok
     : span.kind === "fault"
-      ? colours.invalid
+      ? colours["ink-2"]
       : colours[span.kind === "fail" ? "fail" : "info"];
   ctx.fillStyle = full ? colour : colours.bg;
   ctx.strokeStyle = colour;
@@ -232,9 +248,12 @@ function drawSpan(
     ctx.fillStyle = colours.bg;
     ctx.fillRect(x + width - ratio, y, ratio, height);
   } else {
-    ctx.setLineDash(span.kind === "fault" ? [3 * ratio, 3 * ratio] : []);
+    if (span.kind === "fault") {
+      ctx.fillStyle = colours.band;
+      ctx.fillRect(x, y, width, height);
+      ctx.strokeStyle = colours["band-edge"];
+    }
     ctx.strokeRect(x, y, width, height);
-    ctx.setLineDash([]);
   }
   if (span.kind === "fail") {
     ctx.beginPath();

@@ -44,7 +44,8 @@ export function nodeTracks({ bands, leaders, from, to }: Timeline, key: string |
     .sort((a, b) => a - b)
     .map((id): Track => {
       const own = led.filter((r) => r.node === String(id));
-      const struck = bands.filter((b) => b.nodes?.includes(id));
+      // The longest is drawn last, so that an outage is not buried under the delayed requests within it.
+      const struck = bands.filter((b) => b.nodes?.includes(id)).sort((a, b) => a.end - a.start - (b.end - b.start));
       const leads = own.map((r) => {
         const label = r.epoch === null ? `leads ${key}` : `leads ${key} · epoch ${r.epoch}`;
         // A fault covers the rest of the leader's term.
