@@ -4,16 +4,24 @@ import type { Finding } from "../api/types";
 import { clock } from "../lib/format";
 import { diagramOf } from "../lib/proof/chain";
 import { labelOf, layout, LINE, type PlacedEvent, type Point, type Words } from "../lib/proof/space-time";
+import type { Segment } from "../lib/report";
 import { save, svgFile } from "../lib/save";
 import { printing } from "../lib/state";
 import { useWidth } from "../lib/use-width";
+import { brokers } from "../lib/words";
 import { OpLinks } from "./basics";
 
 /** Paper is about as wide; a wider picture would be shrunk, and its words with it. */
 const PAPER = 720;
 
-/** `links`: whether this is the page of its run, where operations can be opened. */
-export function SpaceTime({ finding, links = true }: { finding: Finding; links?: boolean }) {
+interface Props {
+  finding: Finding;
+  segments?: Segment[] | undefined;
+  /** Whether this is the page of its run, where operations can be opened. */
+  links?: boolean;
+}
+
+export function SpaceTime({ finding, segments, links = true }: Props) {
   return (
     <figure class="space-time">
       {finding.cause !== undefined && (
@@ -41,7 +49,29 @@ export function SpaceTime({ finding, links = true }: { finding: Finding; links?:
           Save the picture as SVG
         </button>
       </details>
+      <Segments segments={segments} />
     </figure>
+  );
+}
+
+export function Segments({ segments = [] }: Pick<Props, "segments">) {
+  if (segments.length === 0) return null;
+  return (
+    <details class="segments" open={printing.value}>
+      <summary>The batches on the brokers’ disks, in the format of kafka-dump-log</summary>
+      {segments.map(({ key, brokers: ids, lines }, i) => (
+        <figure key={i}>
+          <figcaption>
+            {key} on {brokers(ids)}
+          </figcaption>
+          <pre class="source" tabIndex={0}>
+            {lines.map((line, n) => (
+              <span key={n}>{line}</span>
+            ))}
+          </pre>
+        </figure>
+      ))}
+    </details>
   );
 }
 

@@ -68,6 +68,8 @@ it("takes fault and extent from what the headline speaks of", () => {
   const kill = (node: number): ChainLink => ({ step: "fault", node, op: node, label: "kill", text: "" });
   expect(of([kill(3), sent, kill(1)])[1]?.value).toBe("kill on broker 1");
   expect(of([sent]).map((fact) => fact.value)).toEqual(expect.arrayContaining(["kill on broker 2", "9 cases of G1a"]));
+  const retried = [{ ...sent, op: 7 }, { ...sent, op: 7 }, sent, kill(1)];
+  expect(of(retried)[3]?.value).toBe("1 operation, 1 broker event");
   const all = [{ fault: 0, f: "kill", nodes: [1, 2, 3], witnessed: true, start: 0, end: 9 }];
   expect(of([sent, { ...kill(1), time: 4 }], all)[1]?.value).toBe("kill on brokers 1, 2, 3");
 });

@@ -70,7 +70,7 @@ function struck(report: Report): string | undefined {
   if (whole !== undefined) return told(whole.f, whole.nodes);
   return told(
     own.label,
-    links.flatMap((link) => (link.op === own.op ? (link.node ?? []) : [])),
+    links.flatMap((link) => (link.op === own.op && link.label === own.label ? (link.node ?? []) : [])),
   );
 }
 
@@ -138,9 +138,10 @@ function proof(report: Report): Fact | null {
   const name = "Proof";
   if (report.verdict === "invalid") {
     const chain = provedFirst(report)?.chain;
-    const ops =
-      chain?.filter((link) => link.process !== undefined).length ?? currentCase(report, null)?.example.ops.length ?? 0;
-    const seen = chain === undefined ? 0 : chain.length - ops;
+    // A request, its retry and its response are links of one operation.
+    const named = chain?.flatMap((link) => (link.process === undefined ? [] : (link.op ?? [])));
+    const ops = new Set(named ?? currentCase(report, null)?.example.ops).size;
+    const seen = chain?.filter((link) => link.process === undefined).length ?? 0;
     const value = `${plural(ops, "operation")}${seen > 0 ? `, ${plural(seen, "broker event")}` : ""}`;
     return {
       name,

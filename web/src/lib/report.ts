@@ -80,6 +80,23 @@ export function casesOf(report: Report, signature: string, name: string): Anomal
   return { ...whole, examples, places: harm?.places ?? [] };
 }
 
+/** The batches of a topic-partition as kafka-dump-log prints them, on a set of replicas that agree. */
+export interface Segment {
+  key: string;
+  brokers: number[];
+  lines: string[];
+}
+
+interface Testimony {
+  at_fault?: { party: string | null; library: string; evidence: string };
+  segments?: Segment[];
+}
+
+/** What the wire and the brokers' disks say about a finding. Its first example carries that. */
+export function testimonyOf(report: Report, { signature, anomaly }: Finding): Testimony {
+  return (casesOf(report, signature, anomaly)?.examples[0]?.["harm"] as Testimony | undefined) ?? {};
+}
+
 const EXAMPLE_FIELDS = new Set(["sentence", "key", "offset", "value", "ops", "fault", "harm"]);
 
 /** The fields of an example that only its kind of anomaly has. */

@@ -47,8 +47,39 @@ const along = ([a, b]: [Point, Point]): Box => ({
 const meet = (a: Box, b: Box) =>
   a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
 
-test.each([320, 358, 600, 720, 900, 1200, 1800])("in %i px all words fit, clear of arrows and each other", (width) => {
-  const scene = layout(torn, width);
+const cells = torn.logs?.[0]?.cells ?? [];
+
+const replicated: Diagram = {
+  ...torn,
+  logs: [
+    { key: "perjury-compacted-1 on brokers 1 and 2", cells },
+    { key: "perjury-compacted-1 on broker 3", cells: cells.slice(1) },
+    { key: "perjury-exactly-once-out-2 on brokers 1, 2 and 3", cells },
+  ],
+};
+
+const long: Diagram = {
+  ...replicated,
+  events: Array.from({ length: 16 }, (_, i) => ({
+    lane: 1 + (i % 3),
+    from: 0,
+    label: "EndTxn is delayed. ".repeat(6).slice(0, 100),
+    mark: "plain",
+  })),
+};
+
+test.each([358, 1200])("in %i px replicas stand side by side, with equal offsets level", (width) => {
+  const [left, right] = layout(replicated, width).words.filter((text) => text.lines[0] === "offsets 70–71");
+  expect(right?.y).toBe(left?.y);
+  expect(right?.x).toBeGreaterThan(left?.x ?? Infinity);
+});
+
+const sizes = [320, 358, 600, 720, 900, 1200, 1800].flatMap((width) =>
+  Object.entries({ torn, replicated, long }).map(([name, diagram]) => [width, name, diagram] as const),
+);
+
+test.each(sizes)("in %i px all words of %s fit, clear of arrows and each other", (width, _, diagram) => {
+  const scene = layout(diagram, width);
   const texts = [...scene.words, ...scene.events.map((placed) => placed.label)];
   const arrows = scene.events.flatMap(({ arrow }) => (arrow === null ? [] : [along(arrow)]));
   for (const text of texts) {

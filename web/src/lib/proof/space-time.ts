@@ -47,10 +47,14 @@ const PAD = 7;
 const INSET = 12;
 /** In a narrower column, labels would have a word to a line. */
 const COLUMN_MIN = 100;
+/** A label that fills more lines of its column reads better on a row of its own. */
+const LABEL_LINES = 4;
 /** The conclusion comes last, and has the longest label. */
 const LAST_COLUMNS = 1.7;
 const LANE_WIDTH = 22;
+const LANE_WIDTH_MAX = 90;
 const CELL_MAX = 210;
+const REPLICA_MAX = 340;
 
 /** Breaks text at spaces, but not before a number, and within words that are longer than a line. */
 export function wrap(text: string, width: number): string[] {
@@ -105,7 +109,8 @@ const blank = (): Scene => ({ height: 0, lanes: [], guides: [], bars: [], events
 export function layout(diagram: Diagram, width: number): Scene {
   const gutter = Math.max(0, ...diagram.lanes.map((lane) => lane.name.length)) * CHAR + 2 * PAD;
   const column = (width - gutter) / (diagram.events.length - 1 + LAST_COLUMNS + 0.25);
-  const isWide = column >= COLUMN_MIN && width >= 600;
+  const needed = diagram.events.slice(0, -1).map((event) => (event.label.length * CHAR) / LABEL_LINES);
+  const isWide = column >= Math.max(COLUMN_MIN, ...needed) && width >= 600;
   const scene = blank();
   const unnamed = isWide ? across(scene, diagram, { width, gutter, column }) : down(scene, diagram, width);
   legend(scene, unnamed, width);
@@ -186,7 +191,8 @@ function across(
 /** Lanes as columns, with the labels beside them. Returns all periods, since their bars are too narrow for words. */
 function down(scene: Scene, diagram: Diagram, width: number): DiagramPeriod[] {
   const { lanes, events } = diagram;
-  const xOf = (lane: number) => BAR / 2 + 1 + lane * Math.min(LANE_WIDTH + 8, Math.max(LANE_WIDTH, 120 / lanes.length));
+  const apart = Math.min(LANE_WIDTH_MAX, Math.max(LANE_WIDTH, width / 3 / lanes.length));
+  const xOf = (lane: number) => BAR / 2 + 1 + lane * apart;
   const left = xOf(lanes.length - 1) + BAR + 2;
   const top = LINE * lanes.length + PAD;
   const middles: number[] = [];
@@ -238,32 +244,69 @@ function legend(scene: Scene, periods: DiagramPeriod[], width: number) {
   }
 }
 
-/** The excerpts of logs, each as a row of boxes. Without a gutter, a name stands above its row. */
+type Excerpt = NonNullable<Diagram["logs"]>[number];
+type Cell = Excerpt["cells"][number];
+
+/** The excerpts of logs. The key of a replica's excerpt reads "orders-1 on broker 3". */
 function excerpts(scene: Scene, { logs = [] }: Diagram, gutter: number, width: number) {
-  const gap = 20;
-  for (const { key, cells } of logs) {
-    const name = gutter === 0 ? [`log of ${key}`] : ["log of", key];
-    scene.words.push({ x: 0, y: scene.height + PAD + LINE, lines: name, kind: "name" });
-    const y = scene.height + PAD + (gutter === 0 ? LINE + 5 : 0);
-    const isApart = cells.map((cell, i) => i > 0 && cell.first - 1 > (cells[i - 1]?.last ?? 0));
-    const each = Math.min(CELL_MAX, (width - gutter - 2 - gap * isApart.filter(Boolean).length) / cells.length);
-    const texts = cells.map(({ first, last, label }) => ({
-      offsets: wrap(first === last ? `offset ${first}` : `offsets ${first}–${last}`, each - PAD),
-      fate: wrap(label, each - PAD),
-    }));
-    const height = LINE * Math.max(...texts.map((text) => text.offsets.length + text.fate.length)) + PAD;
-    let x = gutter + 1;
-    texts.forEach(({ offsets, fate }, i) => {
-      const mark = cells[i]?.mark ?? "plain";
-      if (isApart[i]) {
-        scene.words.push({ x: x + 5, y: y + height / 2, lines: ["…"], kind: "note" });
-        x += gap;
-      }
-      scene.cells.push({ x, y, width: each, height, mark });
-      scene.words.push({ x: x + 5, y: y + LINE, lines: offsets, kind: "name" });
-      scene.words.push({ x: x + 5, y: y + LINE * (1 + offsets.length), lines: fate, kind: mark });
-      x += each;
-    });
-    scene.height = y + height + 2;
+  const partitionOf = ({ key }: Excerpt) => key.replace(/ on brokers? .*/, "");
+  for (const partition of new Set(logs.map(partitionOf))) {
+    const own = logs.filter((log) => partitionOf(log) === partition);
+    if (own.length > 1) replicas(scene, own, gutter, width);
+    else if (own[0]) row(scene, own[0], gutter, width);
   }
+}
+
+function textOf({ first, last, label }: Cell, width: number) {
+  const offsets = wrap(first === last ? `offset ${first}` : `offsets ${first}–${last}`, width - PAD);
+  const fate = wrap(label, width - PAD);
+  return { offsets, fate, height: LINE * (offsets.length + fate.length) + PAD };
+}
+
+function putCell(scene: Scene, cell: Cell, box: Box) {
+  const { offsets, fate } = textOf(cell, box.width);
+  scene.cells.push({ ...box, mark: cell.mark });
+  scene.words.push({ x: box.x + 5, y: box.y + LINE, lines: offsets, kind: "name" });
+  scene.words.push({ x: box.x + 5, y: box.y + LINE * (1 + offsets.length), lines: fate, kind: cell.mark });
+}
+
+/** A column for each replica. Equal offsets are level, so that a difference shows at a glance. */
+function replicas(scene: Scene, logs: Excerpt[], gutter: number, width: number) {
+  const each = Math.min(REPLICA_MAX, (width - gutter - 2 + PAD) / logs.length - PAD);
+  const xOf = (column: number) => gutter + 1 + column * (each + PAD);
+  const names = logs.map(({ key }) => wrap(key, each));
+  names.forEach((lines, i) => scene.words.push({ x: xOf(i), y: scene.height + PAD + LINE, lines, kind: "name" }));
+  scene.height += 2 * PAD + LINE * Math.max(...names.map((lines) => lines.length));
+  // A replica can have several cells at one offset: before and after a truncation.
+  const waiting = logs.map(({ cells }) => [...cells]);
+  while (waiting.some((cells) => cells.length > 0)) {
+    const offset = Math.min(...waiting.map((cells) => cells[0]?.first ?? Infinity));
+    const level = waiting.map((cells) => ((cells[0]?.first ?? offset) > offset ? undefined : cells.shift()));
+    const height = Math.max(...level.map((cell) => (cell ? textOf(cell, each).height : 0)));
+    level.forEach((cell, i) => cell && putCell(scene, cell, { x: xOf(i), y: scene.height, width: each, height }));
+    scene.height += height;
+  }
+  scene.height += 2;
+}
+
+/** One log as a row of boxes. Its name stands above it if the gutter is too narrow. */
+function row(scene: Scene, { key, cells }: Excerpt, gutter: number, width: number) {
+  const gap = 20;
+  const isBeside = key.length * CHAR < gutter;
+  const name = isBeside ? ["log of", key] : wrap(`log of ${key}`, width);
+  scene.words.push({ x: 0, y: scene.height + PAD + LINE, lines: name, kind: "name" });
+  const y = scene.height + PAD + (isBeside ? 0 : LINE * name.length + 5);
+  const isApart = cells.map((cell, i) => i > 0 && cell.first - 1 > (cells[i - 1]?.last ?? 0));
+  const each = Math.min(CELL_MAX, (width - gutter - 2 - gap * isApart.filter(Boolean).length) / cells.length);
+  const height = Math.max(0, ...cells.map((cell) => textOf(cell, each).height));
+  let x = gutter + 1;
+  cells.forEach((cell, i) => {
+    if (isApart[i]) {
+      scene.words.push({ x: x + 5, y: y + height / 2, lines: ["…"], kind: "note" });
+      x += gap;
+    }
+    putCell(scene, cell, { x, y, width: each, height });
+    x += each;
+  });
+  scene.height = y + height + 2;
 }
