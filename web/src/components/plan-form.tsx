@@ -242,17 +242,20 @@ function Library({ wanted, clients, set }: Omit<TestedProps, "workloads"> & { cl
         >
           {[...new Set(["", ...clients, client])].map((name) => (
             <option key={name} value={name}>
-              {name || "the default"}
+              {name ||
+                (wanted.audit === undefined
+                  ? `default (${wanted.workload === "share" ? "java" : "librdkafka"})`
+                  : "chosen by the audit")}
             </option>
           ))}
         </select>
       </Labelled>
       {client !== "" && client !== "librdkafka" && (
-        <Labelled label="Its release" elsewhere={elsewhere.has("clientVersion")}>
+        <Labelled label="Client version" elsewhere={elsewhere.has("clientVersion")}>
           <Typed
             type="text"
             value={clientVersion}
-            placeholder="the newest known"
+            placeholder={client === "java" && wanted.cluster === "kafka" ? "that of the brokers" : "the newest known"}
             disabled={elsewhere.has("clientVersion")}
             commit={(text) => set({ clientVersion: text.trim() })}
           />
