@@ -188,6 +188,17 @@ function Stressed({ text }: { text: string }) {
   return <>{parts.map((part, i) => (i % 2 === 1 ? <em key={i}>{part}</em> : part))}</>;
 }
 
+/** A labelled line of a `dl.lines`, as in the terminal's summary. It is left out if it has nothing to say. */
+export function Line({ label, children }: { label: string; children: ComponentChildren }) {
+  if (!children) return null;
+  return (
+    <div>
+      <dt>{label}</dt>
+      <dd>{typeof children === "string" ? <Prose text={children} /> : children}</dd>
+    </div>
+  );
+}
+
 /** The page to sign in on, which leads back here. */
 export const loginUrl = (): string =>
   `/login?next=${encodeURIComponent(location.pathname + location.search + location.hash)}`;
