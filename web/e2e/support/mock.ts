@@ -11,6 +11,7 @@ import type {
   Estimate,
   Finding,
   Glossary,
+  KnownFinding,
   LedgerSum,
   ListedCampaign,
   PlanCheck,
@@ -264,6 +265,7 @@ export const campaign = (state: CampaignState): CampaignDetail => ({
 export const LISTED: ListedCampaign = {
   ...campaign("running"),
   audit: false,
+  verdict: null,
   conclusion: OVERVIEW.conclusion,
   tone: OVERVIEW.tone,
 };
@@ -405,6 +407,44 @@ export const FINDING: Finding = {
   ],
   nodes: [{ node: 3, spans: [{ from: 8e8, to: 1e9, down: false, epoch: 4 }] }],
 };
+
+export const UPSTREAM = "https://issues.apache.org/jira/browse/KAFKA-17754";
+export const REMEDY = `This matches a published bug: see ${UPSTREAM} for details. Use the Java client.`;
+
+const UNPUBLISHED: KnownFinding = {
+  cluster: "kafka",
+  driver: "kafka",
+  signature: FINDING.signature,
+  anomaly: "lost-write",
+  judgement: "violation",
+  count: 1,
+  title: "a replica outside the ISR became leader",
+  harm: "",
+  why: FINDING.why,
+  first: { run: NEWEST.id, started: "2026-11-23T12:04:31.207Z" },
+  last: { run: NEWEST.id, started: "2026-11-23T12:04:31.207Z" },
+  runs: 1,
+  of: 3,
+  versions: [
+    { version: "3.6.0", runs: 1, of: 1 },
+    { version: "4.4.0", runs: 0, of: 2 },
+  ],
+  clients: [{ version: "librdkafka", runs: 1, of: 3 }],
+  status: "open",
+  ticket: null,
+  upstream: null,
+};
+
+export const KNOWN: KnownFinding[] = [
+  UNPUBLISHED,
+  {
+    ...UNPUBLISHED,
+    signature: "late-end-of-transaction",
+    title: "a late request ended the next transaction",
+    harm: "2 inputs were processed twice",
+    upstream: UPSTREAM,
+  },
+];
 
 /** The whole API over a store with a few runs; `more` replaces single routes, by the path after /api/v1. */
 export async function mock(page: Page, more: Record<string, (route: Route) => Promise<void>> = {}): Promise<void> {

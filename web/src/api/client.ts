@@ -177,7 +177,7 @@ export interface RunSource {
   /** Which operations are included, if not necessarily all. */
   held?: "whole" | "window" | "shrunk";
   /** The report as a ticket of an issue tracker. */
-  ticket(id: string, flavor: Flavor, hidden?: Params): Promise<Answers[`${Run}/ticket`]>;
+  ticket(id: string, flavor: Flavor, params?: Params): Promise<Answers[`${Run}/ticket`]>;
 }
 
 /** The parts of a run's id, for paths. */
@@ -190,8 +190,8 @@ const server: RunSource = {
   log: (id, params, signal) => ask("GET /api/v1/runs/{name}/{time}/log", { of: at(id), params, signal }),
   nodeLog: (id, params, signal) => ask("GET /api/v1/runs/{name}/{time}/logs", { of: at(id), params, signal }),
   glossary: (signal) => ask("GET /api/v1/glossary", { signal }),
-  ticket: (id, flavor, hidden) =>
-    ask("GET /api/v1/runs/{name}/{time}/ticket", { of: at(id), params: { flavor, ...hidden } }),
+  ticket: (id, flavor, params) =>
+    ask("GET /api/v1/runs/{name}/{time}/ticket", { of: at(id), params: { flavor, ...params } }),
 };
 
 /** The most points that a server returns for a timeline; with more operations, it samples them. */
@@ -241,6 +241,8 @@ export const service = {
   fileTicket: (id: string, params: Params) => ask("POST /api/v1/runs/{name}/{time}/ticket", { of: at(id), params }),
   stop: (id: string) => ask("POST /api/v1/runs/{name}/{time}/stop", { of: at(id) }),
   replay: (id: string) => ask("POST /api/v1/runs/{name}/{time}/replay", { of: at(id) }),
+  shrink: (id: string, finding: string) =>
+    ask("POST /api/v1/runs/{name}/{time}/shrink", { of: at(id), params: { finding } }),
   share: (id: string, hours: number, include_private: boolean) =>
     ask("POST /api/v1/runs/{name}/{time}/share", { of: at(id), body: { hours, include_private } }),
   links: (id: string, signal?: AbortSignal) => ask("GET /api/v1/runs/{name}/{time}/share", { of: at(id), signal }),

@@ -3,7 +3,7 @@
 import type { CampaignDetail, CampaignSummary } from "../api/types";
 import { parts } from "../lib/campaign";
 import { plural } from "../lib/format";
-import { Shape } from "./basics";
+import { Shape, VerdictBadge } from "./basics";
 
 const KINDS: Record<string, string> = {
   queued: "none",
@@ -22,6 +22,16 @@ export function StateBadge({ state }: { state: string }) {
       <Shape kind={kind} />
       <span>{state}</span>
     </span>
+  );
+}
+
+/** An audit's verdict, or else the state. Before an audit is done only "invalid" is certain. */
+export function CampaignBadge({ state, verdict }: { state: string; verdict: string | null | undefined }) {
+  if (verdict && state === "done") return <VerdictBadge verdict={verdict} />;
+  return (
+    <>
+      {verdict === "invalid" && <VerdictBadge verdict={verdict} />} <StateBadge state={state} />
+    </>
   );
 }
 

@@ -2,9 +2,11 @@
 
 import { runPath } from "../api/client";
 import type { Effort, Scorecard, ScorecardRow, Standing } from "../api/types";
-import { capital, integer, plural, roughly } from "../lib/format";
-import { Link, Scroll, Shape } from "./basics";
+import { capital, integer, plural, roughly, stopped } from "../lib/format";
+import { adviceOf } from "../lib/upstream";
+import { Line, Link, Scroll, Shape } from "./basics";
 import { SearchSoFar } from "./search";
+import { AdviceLines, Upstream } from "./upstream";
 
 const STANDINGS: Record<Standing, { word: string; kind: string }> = {
   kept: { word: "kept", kind: "valid" },
@@ -17,7 +19,7 @@ const STANDINGS: Record<Standing, { word: string; kind: string }> = {
 const REPETITIONS = {
   showed: "It showed again when its run was repeated alone.",
   "did-not-show":
-    "It did not show when its run was repeated alone; perjury replay --rounds repeats all that led to it.",
+    "It did not show when its run was repeated alone; `perjury replay --rounds` repeats all that led to it.",
   "not-tried": "",
 };
 
@@ -64,7 +66,10 @@ function Findings({ cards, linked }: Props) {
           </th>
           {cards.map((card) => {
             const found = card.findings.find((one) => nameOf(one) === name);
-            const [kind, word] = !found ? ["none", "not seen"] : ["invalid", found.published ? "published" : "new"];
+            const [kind, word] = !found
+              ? ["none", "not seen"]
+              : ["invalid", found.published ? "known upstream" : "new"];
+            const address = adviceOf(found?.published ?? "").upstream?.address;
             const harm = found && capital(found.harm ?? found.title);
             return (
               <>
@@ -74,7 +79,15 @@ function Findings({ cards, linked }: Props) {
                     <span>{word}</span>
                   </span>
                 </td>
-                <td>{found && linked ? <Link href={`/runs/${runPath(found.run)}`}>{harm}</Link> : harm}</td>
+                <td>
+                  {found && linked ? <Link href={`/runs/${runPath(found.run)}`}>{harm}</Link> : harm}
+                  {address && (
+                    <>
+                      {" "}
+                      · <Upstream address={address} />
+                    </>
+                  )}
+                </td>
               </>
             );
           })}
@@ -87,6 +100,13 @@ function Findings({ cards, linked }: Props) {
 export function Scorecards({ cards, linked = false }: Props) {
   if (cards.every((card) => card.problem)) return null;
   const promises = new Map(cards.flatMap((card) => card.rows).map((row) => [row.promise, row]));
+  const broken = new Set(
+    cards
+      .flatMap((card) => card.rows)
+      .filter((row) => row.standing === "broken")
+      .map((row) => row.promise),
+  );
+  const ordered = [...promises.values()].sort((a, b) => Number(broken.has(b.promise)) - Number(broken.has(a.promise)));
   const several = cards.length > 1;
   return (
     <Scroll>
@@ -103,7 +123,7 @@ export function Scorecards({ cards, linked = false }: Props) {
         </thead>
         <tbody>
           <Findings cards={cards} linked={linked} />
-          {[...promises.values()].map(({ promise, name, meaning }) => {
+          {ordered.map(({ promise, name, meaning }) => {
             const rows = cards.map((card) => card.rows.find((row) => row.promise === promise));
             const differs = rows.some((row) => row?.standing !== rows[0]?.standing);
             return (
@@ -133,17 +153,21 @@ export function Grounds({ card, linked = false }: { card: Scorecard; linked?: bo
   return (
     <div class="grounds">
       {card.findings.map((breach) => (
-        <p key={breach.signature ?? breach.anomaly} class="answer tone-bad">
-          <strong>
-            {capital(breach.harm ?? breach.title)}
-            {breach.party && ` (at fault: the ${breach.party})`}
-          </strong>
-          {breach.example} {breach.cause} {breach.at_fault && `At fault: ${breach.at_fault}.`} {breach.published}{" "}
-          {breach.repetition && REPETITIONS[breach.repetition]}
-          <span class="run-line mono">
-            {linked ? <Link href={`/runs/${runPath(breach.run)}`}>{breach.run}</Link> : breach.run}
-          </span>
-        </p>
+        <div key={breach.signature ?? breach.anomaly} class="answer tone-bad">
+          <strong>{capital(breach.harm ?? breach.title)}</strong>
+          <dl class="lines">
+            <Line label="Cause">{breach.cause}</Line>
+            <Line label="Example">{breach.example}</Line>
+            <Line label="At fault">
+              {breach.at_fault ? stopped(capital(breach.at_fault)) : breach.party && `The ${breach.party}.`}
+            </Line>
+            <AdviceLines text={breach.published} />
+            <Line label="Repeated">{breach.repetition && REPETITIONS[breach.repetition]}</Line>
+            <Line label="Run">
+              {linked ? <Link href={`/runs/${runPath(breach.run)}`}>{breach.run}</Link> : breach.run}
+            </Line>
+          </dl>
+        </div>
       ))}
       <p class="quiet">
         {card.cluster}: {tried(card.effort)} in about {roughly(card.spent_ms)}, from seed {card.seed}.{" "}

@@ -17,10 +17,11 @@ import {
 } from "../components/basics";
 import { AuditResult } from "../components/audit";
 import { CampaignMatrix } from "../components/campaign-matrix";
-import { ProgressBar, StateBadge } from "../components/campaign-state";
+import { CampaignBadge, ProgressBar, StateBadge } from "../components/campaign-state";
 import { Frame } from "../components/frame";
 import { Live } from "../components/live";
 import { Grounds } from "../components/scorecard";
+import { Shrunk, Trials } from "../components/shrink";
 import { estimateText, Interval } from "../components/trend";
 import { ledgersOf } from "../lib/campaign";
 import { plural, roughly } from "../lib/format";
@@ -66,13 +67,14 @@ function Whole({ campaign: c, reload }: { campaign: CampaignDetail; reload: () =
       <header class="hero">
         <h1 class="hero-line" data-testid="campaign">
           <span class="hero-verdict">
-            <StateBadge state={c.state} />
+            <CampaignBadge state={c.state} verdict={c.scorecard?.verdict} />
           </span>
           <span class="hero-lead">{c.name}</span>
         </h1>
         <p class={`answer conclusion tone-${c.overview.tone}`} data-testid="conclusion">
-          {c.overview.conclusion}
+          {c.shrink?.conclusion ?? c.overview.conclusion}
         </p>
+        {c.shrink && <Shrunk result={c.shrink} />}
         {c.scorecard && <AuditResult card={c.scorecard} />}
         <p class="hero-meta">
           Created <When at={c.created} both /> · <span class="mono">{c.id}</span>
@@ -84,7 +86,7 @@ function Whole({ campaign: c, reload }: { campaign: CampaignDetail; reload: () =
               {c.state === "paused" ? "Paused, with " : ""}about {roughly(left)} left
             </p>
           )}
-          {c.estimate !== null && c.estimate.judged > 0 && (
+          {!c.shrink && c.estimate !== null && c.estimate.judged > 0 && (
             <p>
               <Interval of={c.estimate} /> {estimateText(c.estimate)}
             </p>
@@ -92,10 +94,16 @@ function Whole({ campaign: c, reload }: { campaign: CampaignDetail; reload: () =
         </div>
         <Steering campaign={c} reload={reload} />
       </header>
-      <Section id="matrix" title={c.scorecard ? "Evidence" : "Verdicts by setting and seed"}>
-        {c.scorecard ? <Grounds card={c.scorecard} linked /> : <CampaignMatrix campaign={c} />}
+      <Section id="matrix" title={c.shrink ? "Trials" : c.scorecard ? "Evidence" : "Verdicts by setting and seed"}>
+        {c.shrink ? (
+          <Trials trials={c.shrink.trials} />
+        ) : c.scorecard ? (
+          <Grounds card={c.scorecard} linked />
+        ) : (
+          <CampaignMatrix campaign={c} />
+        )}
         <Troubles runs={c.runs} />
-        {!c.scorecard && (
+        {!c.scorecard && !c.shrink && (
           <p class="take-tools">
             <a class="button" href={`/api/v1/campaigns/${encodeURIComponent(c.id)}/markdown`} download>
               Download as Markdown

@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import { eventsUrl, service } from "../api/client";
 import type { ListedCampaign } from "../api/types";
 import { Link, Loading, Problem, Scroll, When } from "../components/basics";
-import { ProgressBar, StateBadge } from "../components/campaign-state";
+import { CampaignBadge, ProgressBar } from "../components/campaign-state";
 import { Frame } from "../components/frame";
 import { Interval } from "../components/trend";
 import { integer, plural } from "../lib/format";
@@ -108,7 +108,7 @@ function Table({ campaigns }: { campaigns: ListedCampaign[] }) {
           {campaigns.map((c) => (
             <tr key={c.id}>
               <td>
-                <StateBadge state={c.state} />
+                <CampaignBadge state={c.state} verdict={c.verdict} />
               </td>
               <th scope="row">
                 <Link class="run-name" href={`/campaigns/${encodeURIComponent(c.id)}`}>

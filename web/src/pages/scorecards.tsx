@@ -2,6 +2,7 @@
 
 import { useEffect } from "preact/hooks";
 import type { Scorecard } from "../api/types";
+import { VerdictBadge } from "../components/basics";
 import { Frame } from "../components/frame";
 import { Grounds, Scorecards } from "../components/scorecard";
 
@@ -16,7 +17,7 @@ export function ScorecardsPage({ cards }: { cards: Scorecard[] }) {
         <h1 class="page-title">Audit of {title}</h1>
         {cards.map((card) => (
           <p key={card.id} class={`answer conclusion tone-${card.tone}`} data-testid="conclusion">
-            {cards.length > 1 && `${card.cluster}: `}
+            <VerdictBadge verdict={card.verdict} /> {cards.length > 1 && `${card.cluster}: `}
             {card.answer}
           </p>
         ))}
