@@ -4,7 +4,9 @@ import type { Report } from "../api/types";
 import { capital } from "../lib/format";
 import { lookOf } from "../lib/ledger";
 import { leadOf, reasonOf } from "../lib/report";
-import { Prose, Shape } from "./basics";
+import { AtFault } from "./at-fault";
+import { Line, Prose, Shape } from "./basics";
+import { AdviceLines } from "./upstream";
 
 interface HeadlineProps {
   kind: string;
@@ -31,20 +33,16 @@ export function Answer({ report }: { report: Report }) {
   const [first = "", ...rest] = leadOf(report);
   const { availability, remedy, tone } = report.answer ?? {};
   const reason = reasonOf(report).find((text) => rest.includes(text));
-  const more = [...rest, remedy, availability].filter((text) => text !== undefined && text !== reason);
   return (
     <>
       <Headline kind={kind} word={capital(word)} text={first} />
-      {(more.length > 0 || reason !== undefined) && (
-        <p class={`answer tone-${tone}`} data-testid="answer">
-          {reason !== undefined && (
-            <strong>
-              <Prose text={reason} />{" "}
-            </strong>
-          )}
-          <Prose text={more.join(" ")} />
-        </p>
-      )}
+      <dl class={`answer lines tone-${tone}`} data-testid="answer">
+        <Line label={report.verdict === "invalid" ? "Violation" : "Undecided"}>{reason}</Line>
+        <AtFault report={report} finding={report.findings?.[0]} />
+        <AdviceLines text={remedy} />
+        <Line label="Records">{rest.filter((text) => text !== reason).join(" ")}</Line>
+        <Line label="Writes">{availability}</Line>
+      </dl>
     </>
   );
 }

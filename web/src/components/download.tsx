@@ -7,24 +7,22 @@ import { privacyParams } from "../lib/privacy";
 import { save } from "../lib/save";
 import { useAction } from "../lib/use-fetch";
 import { Problem } from "./basics";
-import { useRun } from "./run-context";
 
 interface Props {
+  run: string;
   what: Export;
   /** What the file shows. */
   params?: Params;
-  primary?: boolean;
   children: ComponentChildren;
 }
 
-export function Download({ what, params = {}, primary = false, children }: Props) {
-  const { id } = useRun();
+export function Download({ run, what, params = {}, children }: Props) {
   const made = useAction(async (signal) =>
-    save(await service.evidence(id, what, { ...params, ...privacyParams(id) }, signal)),
+    save(await service.evidence(run, what, { ...params, ...privacyParams(run) }, signal)),
   );
   return (
     <>
-      <button type="button" class={primary ? "button primary" : "button"} aria-busy={made.busy} onClick={made.run}>
+      <button type="button" class="button" aria-busy={made.busy} onClick={made.run}>
         {children}
       </button>
       {made.busy && (

@@ -11,7 +11,7 @@ import { Problem } from "./basics";
 /** How often this page has tried to file one. What shows the status of a finding asks again when it changes. */
 export const filings = signal(0);
 
-export function FileTicket({ run, anomaly = null }: { run: string; anomaly?: string | null }) {
+export function FileTicket({ run, anomaly }: { run: string; anomaly: string | null }) {
   const [url, setUrl] = useState<string | null>(null);
   const file = useAction(async () => {
     try {
@@ -35,7 +35,7 @@ export function FileTicket({ run, anomaly = null }: { run: string; anomaly?: str
   }
   return (
     <>
-      <button type="button" class="button" disabled={file.busy} onClick={file.run}>
+      <button type="button" class="button primary" disabled={file.busy} onClick={file.run}>
         {file.busy ? "Filing …" : `File in ${tracker.project}`}
       </button>
       {file.error && <Problem error={file.error} />}

@@ -2,27 +2,62 @@
 
 import { useState } from "preact/hooks";
 import { alone, service } from "../api/client";
-import type { KnownFinding, RunSummary } from "../api/types";
-import { integer, plural } from "../lib/format";
+import type { KnownFinding, RunDetail } from "../api/types";
+import { capital, integer, plural } from "../lib/format";
 import { may, session } from "../lib/session";
 import { useAction, useFetch } from "../lib/use-fetch";
+import { driverName } from "../lib/words";
 import { Link, Problem, When } from "./basics";
 import { filings } from "./file-ticket";
+import { Shrink } from "./shrink";
+import { Upstream } from "./upstream";
 
-const STATUSES: Record<KnownFinding["status"], { word: string; note: string }> = {
+const STATUSES: Record<KnownFinding["status"] | "upstream", { word: string; note: string }> = {
   open: { word: "open", note: "Nobody has looked at it yet" },
+  upstream: { word: "known upstream", note: "It matches a published bug" },
   reported: { word: "reported", note: "It has been reported" },
   fixed: { word: "fixed", note: "No run has shown it since it was marked as fixed" },
   reopened: { word: "reopened", note: "A newer run shows it again" },
 };
 
-export function FindingStatus({ status }: { status: KnownFinding["status"] }) {
-  const { word, note } = STATUSES[status];
+const stateOf = ({ status, upstream }: KnownFinding) => (status === "open" && upstream ? "upstream" : status);
+
+/** Its state, with the published bug and the ticket. */
+export function FindingStatus({ known }: { known: KnownFinding }) {
+  const state = stateOf(known);
   return (
-    <span class={`tag finding-${status}`} title={note}>
-      {word}
-    </span>
+    <>
+      <span class={`tag nowrap finding-${state}`} title={STATUSES[state].note}>
+        {STATUSES[state].word}
+      </span>{" "}
+      <Upstream address={known.upstream} /> <Ticket url={known.ticket} />
+    </>
   );
+}
+
+/** Whether a finding has every word of a search. */
+export function matches(known: KnownFinding, search: string): boolean {
+  const { title, harm, signature, anomaly, why, cluster, upstream, ticket } = known;
+  const affected = [...known.versions, ...known.clients].filter((one) => one.runs > 0).map((one) => one.version);
+  const text = [
+    title,
+    harm,
+    signature,
+    anomaly,
+    why,
+    cluster,
+    driverName(cluster),
+    upstream,
+    ticket,
+    STATUSES[stateOf(known)].word,
+    ...affected,
+  ]
+    .join(" ")
+    .toLowerCase();
+  return search
+    .toLowerCase()
+    .split(/\s+/)
+    .every((word) => text.includes(word));
 }
 
 /** The runs that show a finding. */
@@ -33,31 +68,37 @@ export const runsOf = (known: KnownFinding): string =>
 export const pageOf = ({ signature, cluster }: KnownFinding): string =>
   `/findings/${encodeURIComponent(signature)}?${new URLSearchParams({ cluster }).toString()}`;
 
+/** What the store knows of a run's findings, asked again when `turn` changes. A share link may not ask. */
+export function useKnown(run: string | null, turn = 0) {
+  const asks = run !== null && !alone && session.value !== null && !session.value.only;
+  return useFetch(asks ? `${run} ${turn}` : null, (s) => service.findings(run, s));
+}
+
 /** A run's violations, with what other runs show of them. */
-export function KnownFindings({ run }: { run: RunSummary }) {
-  const asks = !alone && session.value !== null && !session.value.only;
-  const { data, reload } = useFetch(asks ? `findings ${run.id} ${filings.value}` : null, (s) =>
-    service.findings(run.id, s),
-  );
+export function KnownFindings({ detail }: { detail: RunDetail }) {
+  const run = detail.summary;
+  const { data, reload } = useKnown(run.id, filings.value);
   if (!data || data.findings.length === 0) return null;
   return (
     <ul class="known-findings" aria-label="These findings in other runs">
       {data.findings.map((known) => (
         <li key={known.signature} data-testid="known-finding">
           <Link href={pageOf(known)}>
-            <b class="mono">{known.signature}</b>
+            <b>{capital(known.title)}</b>
           </Link>{" "}
           {known.first.run === run.id ? (
-            <span class="tag finding-new" title="This run is the first to show it">
-              new
-            </span>
+            !known.upstream && (
+              <span class="tag finding-new" title="This run is the first to show it">
+                new
+              </span>
+            )
           ) : (
             <>
-              known since <When at={known.first.started} />
+              first seen <When at={known.first.started} />
             </>
           )}{" "}
-          · in {integer(known.runs)} of {plural(known.of, "run")} · <FindingStatus status={known.status} />{" "}
-          <Ticket url={known.ticket} /> {may("run") && <Decide known={known} done={reload} />}
+          · in {integer(known.runs)} of {plural(known.of, "run")} · <FindingStatus known={known} />{" "}
+          {may("run") && <Decide known={known} done={reload} />} <Shrink detail={detail} finding={known.signature} />
         </li>
       ))}
     </ul>
@@ -65,7 +106,7 @@ export function KnownFindings({ run }: { run: RunSummary }) {
 }
 
 /** The ticket of a finding, by the end of its address. */
-export function Ticket({ url }: { url: string | null }) {
+function Ticket({ url }: { url: string | null }) {
   if (url === null) return null;
   const name = url
     .replace(/[/?#]+$/, "")
@@ -98,7 +139,7 @@ export function Decide({ known, done }: { known: KnownFinding; done: () => void 
   return (
     <>
       <button type="button" class="button small" aria-expanded={open} onClick={begin}>
-        Change
+        Change status
       </button>
       {open && (
         <form

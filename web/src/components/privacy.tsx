@@ -10,32 +10,28 @@ import { useRun } from "./run-context";
 export function PrivacyChoice(): JSX.Element {
   const { id, detail, report } = useRun();
   const [open, setOpen] = useState(false);
-  const { redact } = privacyOf(id);
+  const { redact, includesPrivate } = privacyOf(id);
   const isApplication = isOfApplication(report);
   const toggle = (what: string): void =>
     choose(id, { redact: redact.includes(what) ? redact.filter((one) => one !== what) : [...redact, what] });
   return (
-    <>
-      <button type="button" class="button" aria-expanded={open} onClick={() => setOpen(!open)}>
-        {redact.length === 0 ? "Redact …" : `Redacted: ${redact.join(", ")}`}
-      </button>
-      {open && (
-        <div class="evidence privacy">
-          <fieldset>
-            <legend>Replace by pseudonyms in the evidence and in tickets</legend>
-            {(isApplication ? ["hosts"] : ["values", "hosts", "keys"]).map((what) => (
-              <label key={what}>
-                <input type="checkbox" checked={redact.includes(what)} onChange={() => toggle(what)} /> {what}
-              </label>
-            ))}
-          </fieldset>
-          {redact.length > 0 && (
-            <p class="quiet">A link would show the run without pseudonyms, so send the evidence.</p>
-          )}
-          {detail.private && <PrivateText fields={detail.private} />}
-        </div>
+    <div class="privacy">
+      <div class="take-tools" role="group" aria-label="Replace by pseudonyms">
+        {(isApplication ? ["hosts"] : ["values", "hosts", "keys"]).map((what) => (
+          <label key={what}>
+            <input type="checkbox" checked={redact.includes(what)} onChange={() => toggle(what)} /> {what}
+          </label>
+        ))}
+        <span class="quiet">What you tick is replaced by pseudonyms in tickets and evidence.</span>
+      </div>
+      {redact.length > 0 && <p class="quiet">A link would show the run without pseudonyms, so send the evidence.</p>}
+      {detail.private && (
+        <details onToggle={(e) => setOpen(e.currentTarget.open)}>
+          <summary>Command lines, properties and output: {includesPrivate ? "included" : "left out"}</summary>
+          {open && <PrivateText fields={detail.private} />}
+        </details>
       )}
-    </>
+    </div>
   );
 }
 
@@ -46,7 +42,7 @@ function PrivateText({ fields }: { fields: string[] }): JSX.Element {
   const messages = report?.reason_details.map((reason) => reason.message) ?? [];
   const lines = [...fields, ...messages];
   return (
-    <>
+    <div class="privacy">
       <p>
         Your command lines, your properties and the output of your programs may hold secrets, and are left out. Read
         them, and the errors among the operations, before you include them.
@@ -61,6 +57,6 @@ function PrivateText({ fields }: { fields: string[] }): JSX.Element {
         />{" "}
         Include them in the evidence, in tickets and in new links
       </label>
-    </>
+    </div>
   );
 }

@@ -1,4 +1,4 @@
-// Actions on a run: export it to a ticket or another machine, share it, repeat it, keep it.
+// Actions on a run: check it, repeat it, keep it, and take its files.
 
 import { useState } from "preact/hooks";
 import { alone, api, fileUrl, service } from "../api/client";
@@ -6,17 +6,14 @@ import type { FileEntry, Report } from "../api/types";
 import { isOfApplication } from "../lib/application";
 import { bytes } from "../lib/format";
 import { bootstrap, damage, kcat, rerun } from "../lib/kcat";
-import { privacyOf } from "../lib/privacy";
+import { isRepeatable, isShrinkable } from "../lib/repeat";
 import { may, session } from "../lib/session";
-import { go, permalink, place } from "../lib/state";
+import { go } from "../lib/state";
 import { useAction } from "../lib/use-fetch";
 import { Command, CopyButton, Link, Problem } from "./basics";
-import { Download } from "./download";
-import { PrivacyChoice } from "./privacy";
 import { useRun } from "./run-context";
-import { ShareLinks } from "./share-links";
+import { ShareMenu } from "./share";
 import { CampaignOfRun, StopRun } from "./stop-run";
-import { TicketActions } from "./ticket";
 
 const WHAT: Record<string, string> = {
   "history.jsonl": "every operation, one JSON object per line",
@@ -25,21 +22,11 @@ const WHAT: Record<string, string> = {
   "status.json": "the state of the run",
 };
 
-/** A watch has injected nothing that could be repeated. */
-const isRepeatable = (plan: unknown): boolean => typeof plan === "object" && plan !== null && !("watch" in plan);
-
 /** What a reader does next, on the first screen. */
 export function Actions() {
   const { id, detail, report } = useRun();
   return (
     <div class="take-tools">
-      {report && <TicketActions />}
-      {!alone && report && (
-        <Download what="evidence" primary>
-          Download the evidence
-        </Download>
-      )}
-      {!alone && report && <PrivacyChoice />}
       {report === null && detail.summary.status !== "running" && may("run") && <Judge />}
       {detail.summary.status === "running" && (
         <>
@@ -48,11 +35,7 @@ export function Actions() {
         </>
       )}
       {isRepeatable(detail.plan) && may("run") && <Again />}
-      {may("admin") ? (
-        <Share key={`${id} ${privacyOf(id).includesPrivate}`} />
-      ) : (
-        <CopyButton text={() => permalink(place.value)}>Copy a link</CopyButton>
-      )}
+      <ShareMenu />
     </div>
   );
 }
@@ -94,35 +77,13 @@ function Again() {
   );
 }
 
-const HOURS = 24 * 7;
-
-/** Makes a link with which others can read this run, and copies it. */
-function Share() {
-  const { id } = useRun();
-  const [url, setUrl] = useState<string | null>(null);
-  const { redact, includesPrivate } = privacyOf(id);
-  if (redact.length > 0) return null;
-  const share = async () => {
-    const made = new URL((await service.share(id, HOURS, includesPrivate)).url, location.href).href;
-    setUrl(made);
-    return made;
-  };
-  return (
-    <>
-      <CopyButton text={url === null ? share : () => url}>Share for 7 days</CopyButton>
-      {url !== null && <code class="shared">{url}</code>}
-    </>
-  );
-}
-
 export function TakeAway() {
   const { id, detail, report } = useRun();
+  const worst = report?.findings?.[0];
   const again = rerun(detail.header);
   return (
     <>
-      {!alone && report && <Evidence />}
       <div class="take-tools">
-        <CopyButton text={() => permalink(place.value)}>Copy a link to this view</CopyButton>
         {!alone && !session.value?.only && (
           <Link class="button" href={`/?${new URLSearchParams({ name: detail.summary.name, pick: id }).toString()}`}>
             Compare with another run
@@ -130,7 +91,6 @@ export function TakeAway() {
         )}
         {may("run") && <Keep />}
       </div>
-      {may("run") && <ShareLinks id={id} />}
       {!alone && <Files id={id} files={detail.files} />}
       {alone && <Seal />}
       {!alone && <Command what="Check it again" line={`perjury check ${report ? "" : "--save "}${detail.path}`} />}
@@ -138,6 +98,9 @@ export function TakeAway() {
         <Command what="Repeat this run" line={`perjury replay ${alone ? "BUNDLE.zip" : detail.path}`} />
       )}
       {again !== null && <Command what="Or with all options" line={again} />}
+      {!alone && worst && isShrinkable(detail) && (
+        <Command what="Shrink it" line={`perjury shrink --rerun ${detail.path} --anomaly ${worst.signature}`} />
+      )}
       {report && !isOfApplication(report) && <Inspect report={report} />}
     </>
   );
@@ -187,35 +150,6 @@ function Seal() {
         ))}
       </dl>
     </>
-  );
-}
-
-/** The bundle and the one-file report, whole or for the anomaly that is open. */
-function Evidence() {
-  const [only, setOnly] = useState(false);
-  const open = place.value.anomaly;
-  const params = { anomaly: only && open ? `${open.name}:${open.example + 1}` : null };
-  return (
-    <div class="evidence">
-      <div class="take-tools">
-        <Download what="evidence" params={params}>
-          The evidence (zip)
-        </Download>
-        <Download what="report.html" params={params}>
-          The report as one file (HTML)
-        </Download>
-      </div>
-      {open && (
-        <label>
-          <input type="checkbox" checked={only} onChange={() => setOnly(!only)} /> only {open.name}, case{" "}
-          {open.example + 1}
-        </label>
-      )}
-      <p class="quiet">
-        The zip holds the report, the shrunk and the full history, plan, seed, schedule, configuration, log slices and a
-        manifest with hashes. <code>perjury verify FILE</code> checks it on any machine.
-      </p>
-    </div>
   );
 }
 

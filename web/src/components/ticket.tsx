@@ -1,34 +1,42 @@
-// A ticket of a run: copied, or filled into the form of a tracker.
+// The ticket of a finding: copied, or previewed and then filed.
 
-import { useEffect, useRef, useState } from "preact/hooks";
-import { alone, api, service } from "../api/client";
+import { useState } from "preact/hooks";
+import { api, type Flavor } from "../api/client";
+import type { Ticket } from "../api/types";
 import { privacyParams } from "../lib/privacy";
 import { session } from "../lib/session";
 import { formUrl, type TrackerName, TRACKERS } from "../lib/tracker";
 import { useFetch } from "../lib/use-fetch";
-import { CopyButton, Problem } from "./basics";
+import { CopyButton, Loading, Problem } from "./basics";
+import { Download } from "./download";
 import { FileTicket } from "./file-ticket";
-import { useRun } from "./run-context";
+import { useKnown } from "./findings";
+import { Upstream } from "./upstream";
 
-/** One press copies the whole ticket; another opens a form with it. */
-export function TicketActions() {
-  const { id, detail, report } = useRun();
-  const isDamaged = (report?.ledger?.lost ?? 0) + (report?.ledger?.duplicated ?? 0) > 0;
-  const isWorthATicket = !alone && (detail.summary.violations > 0 || isDamaged);
+interface Subject {
+  run: string;
+  /** The finding that the server is asked for. Without one it takes the worst, and the evidence of the whole run. */
+  anomaly: string | null;
+  /** The finding that the ticket is about, if the report names it. */
+  signature: string | undefined;
+}
+
+const ticketOf = ({ run, anomaly }: Subject, flavor: Flavor) =>
+  api.ticket(run, flavor, { ...privacyParams(run), anomaly });
+
+export function TicketActions({ fileable = true, ...subject }: Subject & { fileable?: boolean }) {
   const [open, setOpen] = useState(false);
+  const text = (flavor: Flavor) => async () => (await ticketOf(subject, flavor)).text;
   return (
     <>
-      <CopyButton text={() => api.ticket(id, "github", privacyParams(id)).then((t) => t.text)}>
-        Copy for GitHub
-      </CopyButton>
-      <CopyButton text={() => api.ticket(id, "jira", privacyParams(id)).then((t) => t.text)}>Copy for Jira</CopyButton>
-      {isWorthATicket && <FileTicket key={id} run={id} />}
-      {isWorthATicket && (
+      {fileable && (
         <button type="button" class="button" aria-expanded={open} onClick={() => setOpen(!open)}>
-          {session.value?.tracker ? "File elsewhere" : "Create an issue"}
+          File a ticket …
         </button>
       )}
-      {open && <Form key={JSON.stringify(privacyParams(id))} />}
+      <CopyButton text={text("github")}>Copy for GitHub</CopyButton>
+      <CopyButton text={text("jira")}>Copy for Jira</CopyButton>
+      {open && <Preview key={JSON.stringify([subject, privacyParams(subject.run)])} {...subject} />}
     </>
   );
 }
@@ -55,21 +63,61 @@ function keep(tracker: TrackerName, project: string): void {
   }
 }
 
-function Form() {
-  const { id, report } = useRun();
-  const mayAsk = session.value !== null && !session.value.only;
-  const known = useFetch(mayAsk ? `findings ${id}` : null, (signal) => service.findings(id, signal));
+/** The ticket, with the reasons not to file it. Nothing can be filed before both are shown. */
+function Preview(subject: Subject) {
+  const { run, anomaly, signature } = subject;
+  const known = useKnown(run);
   // A report of release 0.1.0 names no findings; the store derives them from its violations.
-  const worst = report?.findings?.[0] ?? known.data?.findings[0];
-  const finding = known.data?.findings.find(({ signature }) => signature === worst?.signature);
+  const finding = known.data?.findings.find((one) => signature === undefined || one.signature === signature);
   const filed = finding?.status === "open" ? null : finding?.ticket;
+  const ticket = useFetch(run, () => ticketOf(subject, "github"));
+  const [elsewhere, setElsewhere] = useState(!session.value?.tracker);
+  return (
+    <div class="ticket-preview" role="group" aria-label="Preview of the ticket">
+      {finding?.upstream && (
+        <p class="hero-problem">
+          This bug is known upstream: see <Upstream address={finding.upstream} /> before you report it again.
+        </p>
+      )}
+      {filed && (
+        <p class="hero-problem">
+          This finding already has{" "}
+          <a href={filed} target="_blank" rel="noopener noreferrer">
+            a ticket
+          </a>
+          .{elsewhere && " The form would create another."}
+        </p>
+      )}
+      {ticket.error && <Problem error={ticket.error} retry={ticket.reload} />}
+      {(ticket.loading || known.loading) && <Loading what="the ticket" />}
+      {ticket.data && !known.loading && (
+        <>
+          <pre class="source" tabIndex={0}>
+            {ticket.data.text}
+          </pre>
+          {session.value?.tracker && (
+            <div class="take-tools">
+              <FileTicket run={run} anomaly={anomaly} />
+              <button type="button" class="button" aria-expanded={elsewhere} onClick={() => setElsewhere(!elsewhere)}>
+                File elsewhere
+              </button>
+            </div>
+          )}
+          {elsewhere && <Form subject={subject} shown={ticket.data} />}
+        </>
+      )}
+    </div>
+  );
+}
+
+/** Opens the form of any tracker with the ticket in it. */
+function Form({ subject, shown }: { subject: Subject; shown: Ticket }) {
   const [{ tracker: name, project }, setPlace] = useState(last);
   const tracker = TRACKERS[name];
-  const hidden = privacyParams(id);
-  const ticket = useFetch(`${id} ${tracker.flavor}`, () => api.ticket(id, tracker.flavor, hidden));
+  const ticket = useFetch(tracker.flavor, async () =>
+    tracker.flavor === "github" ? shown : ticketOf(subject, tracker.flavor),
+  );
   const url = ticket.data && formUrl(tracker, project, ticket.data);
-  const field = useRef<HTMLInputElement>(null);
-  useEffect(() => field.current?.focus(), []);
   return (
     <div class="ticket-form" role="group" aria-label="Issue in a tracker">
       <label>
@@ -85,7 +133,6 @@ function Form() {
       <label class="ticket-project">
         Address of the project
         <input
-          ref={field}
           type="url"
           value={project}
           placeholder={tracker.example}
@@ -107,22 +154,10 @@ function Form() {
           Open the filled form
         </button>
       )}
-      {filed && (
-        <p role="status">
-          This finding already has{" "}
-          <a href={filed} target="_blank" rel="noopener noreferrer">
-            an issue
-          </a>
-          . The form would create another.
-        </p>
-      )}
+      <Download run={subject.run} what="evidence" params={{ anomaly: subject.anomaly }}>
+        Download its attachment
+      </Download>
       {ticket.error && <Problem error={ticket.error} retry={ticket.reload} />}
-      {ticket.data && (
-        <p class="quiet">
-          “{ticket.data.title}”. Attach <span class="mono">{ticket.data.attachment}</span>, which{" "}
-          <i>Download the evidence</i> gives you.
-        </p>
-      )}
     </div>
   );
 }

@@ -5,15 +5,14 @@ import { isOfApplication } from "../lib/application";
 import { settlement } from "../lib/claims";
 import { factsOf } from "../lib/facts";
 import { lookOf } from "../lib/ledger";
-import { currentCase } from "../lib/report";
+import { currentCase, testimonyOf } from "../lib/report";
 import { clusterOf } from "../lib/words";
 import { Answer, Headline } from "./answer";
-import { AtFault } from "./at-fault";
 import { Prose, When } from "./basics";
 import { KnownFindings } from "./findings";
 import { CaseOf } from "./proof";
 import { useRun } from "./run-context";
-import { SpaceTime } from "./space-time";
+import { Segments, SpaceTime } from "./space-time";
 import { Actions } from "./take-away";
 
 const BUNDLES = {
@@ -72,10 +71,9 @@ export function Verdict({ drawn }: { drawn: boolean }) {
           </dl>
           <Beside report={report} />
           {drawn && <Picture report={report} />}
-          <AtFault report={report} />
           <Unproved report={report} />
           <Exceptions report={report} />
-          {summary.violations > 0 && <KnownFindings run={summary} />}
+          {summary.violations > 0 && <KnownFindings detail={detail} />}
         </>
       )}
     </header>
@@ -143,16 +141,22 @@ function Picture({ report }: { report: Report }) {
   const [first, ...others] = (report.findings ?? []).filter((f) => f.cause !== undefined || f.diagram !== undefined);
   const worst = currentCase(report, null);
   if (first === undefined && worst?.anomaly.judgement !== "violation") return null;
-  if (first === undefined) return worst && <CaseOf example={worst.example} anomaly={worst.anomaly.name} />;
+  if (first === undefined)
+    return (
+      <>
+        {worst && <CaseOf example={worst.example} anomaly={worst.anomaly.name} />}
+        <Segments segments={report.findings?.[0] && testimonyOf(report, report.findings[0]).segments} />
+      </>
+    );
   return (
     <>
-      <SpaceTime finding={first} />
+      <SpaceTime finding={first} segments={testimonyOf(report, first).segments} />
       {others.map((finding) => (
         <details key={finding.signature}>
           <summary>
             Also: {finding.cause === undefined ? report.anomalies[finding.anomaly]?.title : finding.why}
           </summary>
-          <SpaceTime finding={finding} />
+          <SpaceTime finding={finding} segments={testimonyOf(report, finding).segments} />
         </details>
       ))}
     </>

@@ -3,15 +3,19 @@
 import { useEffect } from "preact/hooks";
 import { api, listRuns, runPath, service } from "../api/client";
 import type { KnownFinding, Report } from "../api/types";
-import { Link, Loading, Missing, Problem, Prose, Section, When } from "../components/basics";
+import { AtFault } from "../components/at-fault";
+import { Line, Link, Loading, Missing, Problem, Section, When } from "../components/basics";
 import { Explained } from "../components/facts";
-import { FileTicket, filings } from "../components/file-ticket";
-import { Decide, FindingStatus, runsOf, Ticket } from "../components/findings";
+import { filings } from "../components/file-ticket";
+import { Decide, FindingStatus, runsOf } from "../components/findings";
 import { Frame } from "../components/frame";
 import { Runs } from "../components/run-table";
-import { SpaceTime } from "../components/space-time";
+import { Shrink } from "../components/shrink";
+import { Segments, SpaceTime } from "../components/space-time";
+import { TicketActions } from "../components/ticket";
+import { AdviceLines } from "../components/upstream";
 import { capital, integer, plural } from "../lib/format";
-import { casesOf, leadOf, placesText } from "../lib/report";
+import { casesOf, placesText, testimonyOf } from "../lib/report";
 import { may } from "../lib/session";
 import { asked } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
@@ -25,8 +29,8 @@ export function FindingPage({ signature }: { signature: string }) {
   const { data, error, loading, reload } = useFetch("findings", (s) => service.findings(null, s), 15_000);
   const known = data?.findings.find((f) => f.signature === signature && (cluster === null || f.cluster === cluster));
   useEffect(() => {
-    document.title = `${signature} · Finding · Perjury`;
-  }, [signature]);
+    document.title = `${known?.title ?? signature} · Finding · Perjury`;
+  }, [signature, known?.title]);
   const crumbs = (
     <>
       <Link href="/findings">Findings</Link>
@@ -58,26 +62,36 @@ function Whole({ known, reload }: { known: KnownFinding; reload: () => void }) {
   const runs = useFetch(JSON.stringify([params, known.runs]), (s) => listRuns(params, s));
   const entry = useFetch("glossary", (s) => api.glossary(s)).data?.anomalies.find((a) => a.name === known.anomaly);
   const report = latest.data?.report;
+  const finding = report?.findings?.find((f) => f.signature === signature);
   useEffect(() => void (filings.value > 0 && reload()), [filings.value]);
   return (
     <div class="report">
       <header class="hero">
         <h1 class="hero-line" data-testid="finding-title">
-          {capital(entry?.title ?? known.anomaly)}
+          {capital(known.title)}
         </h1>
-        <div class="hero-meta">
-          <b class="mono">{signature}</b> <FindingStatus status={known.status} /> <Ticket url={known.ticket} />{" "}
-          {may("run") && <Decide known={known} done={reload} />}{" "}
-          {known.status === "open" && <FileTicket key={last.run} run={last.run} anomaly={known.signature} />}
+        <dl class="answer lines tone-bad" data-testid="answer">
+          <Line label="Harm">{known.harm}</Line>
+          {report && <AtFault report={report} finding={finding} />}
+          {/* A report's remedy is about the whole run, unless its worst finding is a published bug. */}
+          {known.upstream && finding === report?.findings?.[0] && <AdviceLines text={report?.answer?.remedy} />}
+          <Line label="Status">
+            <FindingStatus known={known} /> {may("run") && <Decide known={known} done={reload} />}
+          </Line>
+        </dl>
+        <div class="take-tools">
+          <TicketActions run={last.run} anomaly={signature} signature={signature} />
+          {latest.data && <Shrink detail={latest.data} finding={signature} />}
         </div>
         <Occurrences known={known} />
+        <Versions known={known} />
       </header>
       <Section id="latest" title="In the latest run">
         {latest.error && <Problem error={latest.error} retry={latest.reload} />}
         {report && <Latest report={report} known={known} />}
         <p>
-          <Link href={`/runs/${runPath(last.run)}`}>Open the report of {last.run}</Link> for its operations, the
-          evidence and a ticket.
+          <Link href={`/runs/${runPath(last.run)}`}>Open the report of {last.run}</Link> for its operations and the
+          evidence, or to redact the ticket.
         </p>
       </Section>
       <Section id="runs" title="Runs that show it">
@@ -109,15 +123,7 @@ function Occurrences({ known }: { known: KnownFinding }) {
     <dl class="hero-facts">
       <div>
         <dt>Cluster</dt>
-        <dd>
-          {driverName(known.cluster) || "not stated"}
-          {known.versions.map((v) => (
-            <span key={v.version} class="figure-note">
-              {v.version === "" ? "version not stated" : `version ${v.version}`}: {integer(v.runs)} of{" "}
-              {plural(v.of, "run")}
-            </span>
-          ))}
-        </dd>
+        <dd>{driverName(known.cluster) || "not stated"}</dd>
       </div>
       <div>
         <dt>Seen in</dt>
@@ -132,27 +138,54 @@ function Occurrences({ known }: { known: KnownFinding }) {
   );
 }
 
+/** Where it showed and where it did not, which tells whether a release fixes it. */
+function Versions({ known }: { known: KnownFinding }) {
+  const tried = [
+    ...known.versions.map((one) => ({
+      ...one,
+      name: `${driverName(known.cluster)} ${one.version || "(version not stated)"}`,
+    })),
+    ...known.clients.map((one) => ({ ...one, name: one.version || "client not stated" })),
+  ];
+  if (tried.length === 0) return null;
+  return (
+    <table class="trials">
+      <thead>
+        <tr>
+          <th scope="col">Version tried</th>
+          <th scope="col">Seen in</th>
+        </tr>
+      </thead>
+      <tbody>
+        {tried.map(({ name, runs, of }) => (
+          <tr key={name}>
+            <th scope="row">{name}</th>
+            <td>
+              {integer(runs)} of {plural(of, "run")}
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
 function Latest({ report, known }: { report: Report; known: KnownFinding }) {
   const finding = report.findings?.find((f) => f.signature === known.signature);
   const anomaly = casesOf(report, known.signature, known.anomaly);
-  // The answer is about all findings of the run.
-  const own = (report.findings?.length ?? 0) > 1 ? anomaly?.examples[0]?.sentence : report.answer?.records;
+  const isDrawn = finding !== undefined && (finding.cause !== undefined || finding.diagram !== undefined);
+  const segments = finding && testimonyOf(report, finding).segments;
   const places = anomaly && placesText(anomaly);
   const consequences = (finding?.explains ?? []).map((name) => report.anomalies[name]?.title || name);
   return (
     <>
-      <p class="answer tone-bad">
-        <Prose text={own ?? leadOf(report).join(" ")} />
-      </p>
-      {finding && (finding.cause !== undefined || finding.diagram !== undefined) ? (
-        <SpaceTime finding={finding} links={false} />
-      ) : (
-        <p>
-          {anomaly?.examples[0]?.sentence} {known.why}
-        </p>
-      )}
-      {places && <p class="quiet">{places}</p>}
-      {consequences.length > 0 && <p class="quiet">Consequences: {consequences.join("; ")}.</p>}
+      {isDrawn ? <SpaceTime finding={finding} segments={segments} links={false} /> : <Segments segments={segments} />}
+      <dl class="lines">
+        <Line label="Example">{anomaly?.examples[0]?.sentence}</Line>
+        <Line label="Cause">{!isDrawn && known.why}</Line>
+        <Line label="Where">{places}</Line>
+        <Line label="Led to">{capital(consequences.join("; "))}</Line>
+      </dl>
     </>
   );
 }

@@ -4,9 +4,9 @@ import { useEffect, useState } from "preact/hooks";
 import { runPath, service } from "../api/client";
 import type { KnownFinding } from "../api/types";
 import { Link, Loading, Problem, Scroll, When } from "../components/basics";
-import { Decide, FindingStatus, pageOf, Ticket } from "../components/findings";
+import { Decide, FindingStatus, matches, pageOf } from "../components/findings";
 import { Frame } from "../components/frame";
-import { integer, plural } from "../lib/format";
+import { capital, integer, plural } from "../lib/format";
 import { may } from "../lib/session";
 import { useFetch } from "../lib/use-fetch";
 import { driverName } from "../lib/words";
@@ -16,11 +16,12 @@ const SHOWN = { unresolved: "Not fixed", all: "All" } as const;
 export function FindingsPage() {
   const { data, error, loading, reload } = useFetch("findings", (s) => service.findings(null, s), 15_000);
   const [shown, show] = useState<keyof typeof SHOWN>("unresolved");
+  const [search, setSearch] = useState("");
   useEffect(() => {
     document.title = "Findings · Perjury";
   }, []);
   const all = data?.findings ?? [];
-  const some = all.filter((f) => shown === "all" || f.status !== "fixed");
+  const some = all.filter((f) => (shown === "all" || f.status !== "fixed") && matches(f, search));
   return (
     <Frame>
       <div class="list-page">
@@ -35,15 +36,30 @@ export function FindingsPage() {
         {data !== null && all.length === 0 && <None />}
         {all.length > 0 && (
           <>
-            <div class="chips" role="group" aria-label="Which findings">
-              {(Object.keys(SHOWN) as (keyof typeof SHOWN)[]).map((key) => (
-                <button type="button" key={key} class="chip" aria-pressed={shown === key} onClick={() => show(key)}>
-                  {SHOWN[key]}
-                </button>
-              ))}
-              <span class="quiet">{plural(some.length, "finding")}</span>
+            <div class="list-tools">
+              <input
+                type="search"
+                aria-label="Search findings"
+                placeholder="Search: deleted keys, KAFKA-17754, 4.4.0"
+                value={search}
+                onInput={(e) => setSearch(e.currentTarget.value)}
+              />
+              <div class="chips" role="group" aria-label="Which findings">
+                {(Object.keys(SHOWN) as (keyof typeof SHOWN)[]).map((key) => (
+                  <button type="button" key={key} class="chip" aria-pressed={shown === key} onClick={() => show(key)}>
+                    {SHOWN[key]}
+                  </button>
+                ))}
+                <span class="quiet" role="status">
+                  {plural(some.length, "finding")}
+                </span>
+              </div>
             </div>
-            <Table findings={some} reload={reload} />
+            {some.length > 0 ? (
+              <Table findings={some} reload={reload} />
+            ) : (
+              <p>No finding matches.{all.some((f) => matches(f, search)) && " Fixed ones are listed under All."}</p>
+            )}
           </>
         )}
       </div>
@@ -78,12 +94,12 @@ function Table({ findings, reload }: { findings: KnownFinding[]; reload: () => v
           {findings.map((known) => (
             <tr key={`${known.cluster} ${known.signature}`} data-testid="finding">
               <th scope="row" class="finding-what">
-                <Link class="run-name mono" href={pageOf(known)}>
-                  {known.signature}
+                <Link class="run-name" href={pageOf(known)}>
+                  {capital(known.title)}
                 </Link>
-                {known.anomaly !== known.signature && <span class="tag">{known.anomaly}</span>}
                 {known.judgement !== "violation" && <span class="tag">warning</span>}
-                <span class="run-line">{known.why}</span>
+                <span class="run-line">{known.harm || known.why}</span>
+                <span class="quiet mono signature">{known.signature}</span>
               </th>
               <td>
                 {known.cluster === "" ? <span class="quiet">not stated</span> : driverName(known.cluster)}{" "}
@@ -100,8 +116,7 @@ function Table({ findings, reload }: { findings: KnownFinding[]; reload: () => v
               <Seen run={known.first} />
               <Seen run={known.last} />
               <td>
-                <FindingStatus status={known.status} /> <Ticket url={known.ticket} />{" "}
-                {may("run") && <Decide known={known} done={reload} />}
+                <FindingStatus known={known} /> {may("run") && <Decide known={known} done={reload} />}
               </td>
             </tr>
           ))}

@@ -114,7 +114,9 @@ export function ReportPage({ id }: { id: string }) {
       id: "ledger",
       title: isApplication ? "Ledger of one trial" : "Ledger",
       tools: !alone && report.ledger.lost + report.ledger.duplicated > 0 && (
-        <Download what="records.csv">Lost and duplicated records (CSV)</Download>
+        <Download run={id} what="records.csv">
+          Lost and duplicated records (CSV)
+        </Download>
       ),
       body: <Ledger ledger={report.ledger} verdict={report.verdict} model={report.model} />,
     },
@@ -160,7 +162,7 @@ export function ReportPage({ id }: { id: string }) {
         printed: true,
         body: <HowSure report={report} />,
       },
-    { id: "take-away", title: "Share and export", folded: true, body: <TakeAway /> },
+    { id: "take-away", title: "Files and commands", folded: true, body: <TakeAway /> },
   ].filter((part) => !!part);
   return (
     <Frame crumbs={crumbs} onKey={onKey}>
