@@ -24,6 +24,7 @@ test("a scorecard is on the first screen, and leads to the finding", async ({ pa
   const durability = page.getByTestId("promise-durability");
   await expect(durability).toContainText("broken", { timeout: 180_000 });
   await expect(page.getByTestId("conclusion")).toContainText("Broken: durability");
+  await expect(page.getByTestId("campaign")).toContainText("invalid");
   await expect(page.getByTestId("finding-batch-written-in-part")).toContainText("lost");
   // The rows of the findings come first, and a run may have several.
   const findings = await page.getByTestId(/^finding-/).count();

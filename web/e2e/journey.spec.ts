@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, type Locator, type Page, test } from "@playwright/test";
 import { strFromU8, strToU8, unzipSync, zipSync } from "fflate";
-import { complaints, expectNoOverflow, shoot } from "./support/page";
+import { complaints, expectNoOverflow, share, shoot } from "./support/page";
 import { type Issue, ISSUES, PROJECT, startTracker, type Tracker } from "./support/tracker";
 
 const PLAN = `name = "journey"
@@ -69,7 +69,7 @@ async function upload(page: Page, zip: Uint8Array): Promise<void> {
   await page.getByRole("button", { name: "Check it" }).click();
 }
 
-test("a campaign's finding is filed with one click, and its attachment verifies", async ({ page, request }) => {
+test("a campaign's finding is filed from its preview, and its attachment verifies", async ({ page, request }) => {
   const errors = complaints(page);
   const answers: Promise<string>[] = [];
   page.on("requestfinished", (sent) =>
@@ -100,14 +100,19 @@ test("a campaign's finding is filed with one click, and its attachment verifies"
   await expect(page.getByTestId("finding-title")).toBeVisible();
   const finding = page.url();
   await shoot(page, "journey-finding");
+  await page.getByRole("button", { name: "File a ticket" }).click();
+  const previewed = await page.getByRole("group", { name: "Preview of the ticket" }).locator("pre").innerText();
   await page.getByRole("button", { name: `File in ${PROJECT}` }).click();
   await expect(page.getByRole("link", { name: "ticket 1" })).toBeVisible();
 
   const fromTracker = (url: string) => request.get(url, { headers: { authorization: `token ${tracker.token}` } });
   const issues = async () => (await (await fromTracker(tracker.url + ISSUES)).json()) as Issue[];
   const [issue] = await issues();
+  expect(previewed).toContain(issue?.title);
   await page.goto(/The whole report: (\S+)/.exec(issue?.body ?? "")?.[1] ?? "");
   await expect(page.getByTestId("verdict")).toContainText(/invalid/i);
+  await share(page);
+  await page.getByRole("button", { name: "File a ticket" }).click();
   await page.getByRole("button", { name: `File in ${PROJECT}` }).click();
   await expect(page.getByRole("link", { name: "Open the ticket" })).toHaveAttribute("href", issue?.html_url ?? "");
   expect(await issues()).toHaveLength(1);

@@ -3,9 +3,9 @@
 
 import { pathToFileURL } from "node:url";
 import { expect, type Page, type Route, test } from "@playwright/test";
-import type { Anomaly, Example, Judgement, Progress, Report, RunDetail } from "../src/api/types";
-import { FINDING, json, LEDGER, LOSSY, mock, refuse, RUNS } from "./support/mock";
-import { complaints, expectAccessibleInBoth, expectNoOverflow, shoot, unfold } from "./support/page";
+import type { Anomaly, Example, Finding, Judgement, Progress, Report, RunDetail } from "../src/api/types";
+import { FINDING, json, KNOWN, LEDGER, LOSSY, mock, refuse, REMEDY, RUNS, SESSION, UPSTREAM } from "./support/mock";
+import { complaints, drawn, expectAccessibleInBoth, expectNoOverflow, share, shoot, unfold } from "./support/page";
 
 const [summary] = RUNS;
 if (!summary) throw new Error("the mock has no runs");
@@ -183,6 +183,7 @@ async function open(
   status: RunDetail["summary"]["status"],
   asked: number[] = [],
   more: Partial<RunDetail> = {},
+  routes: Parameters<typeof mock>[1] = {},
 ): Promise<void> {
   const base = `/runs/${ID}`;
   const events = [1, 2, 3].map((i): Progress => ({
@@ -227,6 +228,7 @@ async function open(
         contentType: "text/event-stream",
         body: events.map((e) => `event: progress\ndata: ${JSON.stringify(e)}\n\n`).join(""),
       }),
+    ...routes,
   });
   await page.goto(`/runs/${ID}`);
 }
@@ -323,6 +325,7 @@ test("evidence that takes long shows that it is being made, can be stopped, and 
   let answer = (_route: Route) => Promise.resolve();
   await page.route("**/evidence", (route) => answer(route));
   const hero = page.locator(".hero");
+  await share(page);
   const button = hero.getByRole("button", { name: "Download the evidence" });
   const stopped = page.waitForEvent("requestfailed");
   await button.click();
@@ -513,4 +516,184 @@ test("two sides begin with their files, and their ledger counts what was reorder
   await open(page, "complete", [], { report });
   await expect(page.getByTestId("files")).toContainText("<b>ids.txta list of ids1,199 of 1,200");
   await expect(page.locator(".ledger")).toContainText("Reordered17");
+});
+
+const BATCH =
+  "baseOffset: 177 lastOffset: 177 count: 1 baseSequence: -1 lastSequence: -1 producerId: 2001 producerEpoch: 0 partitionLeaderEpoch: 0 isTransactional: true isControl: true position: 14210";
+
+const LATE: Finding = {
+  ...FINDING,
+  signature: "late-end-of-transaction",
+  anomaly: "G1a",
+  diagram: {
+    lanes: ["producer 1", "broker 1", "broker 3", "consumer 2"].map((name) => ({
+      name,
+      client: !name.startsWith("b"),
+    })),
+    events: Array.from({ length: 16 }, (_, i) => ({
+      lane: 1 + (i % 2),
+      from: i < 12 ? 0 : 3,
+      time: i * 1e8,
+      label: "EndTxn(commit) of the earlier transaction arrives 1.0 s late, with producer id 2001 and with epoch 0",
+      mark: "plain",
+    })),
+    logs: [
+      { key: "orders-1 on brokers 1 and 2", cells: [{ first: 177, last: 177, label: "COMMIT", mark: "plain" }] },
+      { key: "orders-1 on broker 3", cells: [{ first: 177, last: 177, label: "no marker", mark: "damage" }] },
+    ],
+  },
+};
+
+const ANSWER = { tone: "bad", records: "Nothing was lost.", availability: "They paused.", remedy: REMEDY } as const;
+
+/** Two findings, of which the worse is a published bug. */
+const PUBLISHED: Report = {
+  ...REPORT,
+  answer: ANSWER,
+  findings: [LATE, FINDING],
+  anomalies: {
+    G1a: anomaly("violation", "aborted read", {
+      sentence: "An aborted record was read.",
+      ops: [3],
+      harm: {
+        at_fault: { party: "client", library: "KafkaJS 2.2.4", evidence: "its requests show it" },
+        segments: [
+          { key: "orders-1", brokers: [1, 2], lines: [BATCH, BATCH] },
+          { key: "orders-1", brokers: [3], lines: [BATCH] },
+        ],
+      },
+    }),
+  },
+};
+
+const openPublished = (page: Page, routes: Parameters<typeof mock>[1] = {}, more: Partial<RunDetail> = {}) =>
+  open(
+    page,
+    "complete",
+    [],
+    { report: PUBLISHED, plan: {}, ...more },
+    { "/findings": json({ findings: KNOWN }), ...routes },
+  );
+
+test("the answer has labelled lines, and links to nothing but a published bug", async ({ page }) => {
+  await openPublished(page);
+  const answer = page.getByTestId("answer");
+  await expect(answer.locator("dt")).toHaveText(["At fault", "Upstream", "Remedy", "Records", "Writes"]);
+  await expect(answer).toContainText("The client, KafkaJS 2.2.4: its requests show it.");
+  await expect(answer.getByRole("link", { name: "KAFKA-17754" })).toHaveAttribute("href", UPSTREAM);
+  await expect(page.getByTestId("known-finding").locator(".tag")).toHaveText(["new", "open", "known upstream"]);
+  const foreign = { ...ANSWER, records: `Value ${UPSTREAM} is gone.`, remedy: "See https://example.org/a." };
+  await openPublished(page, {}, { report: { ...PUBLISHED, answer: foreign } });
+  await expect(answer).toContainText(foreign.remedy);
+  await expect(answer.getByRole("link")).toHaveCount(0);
+});
+
+test("the Share menu previews the chosen finding's ticket, and files that one", async ({ page }) => {
+  const errors = complaints(page);
+  const filed: string[] = [];
+  await openPublished(page, {
+    "/session": json({ ...SESSION, tracker: { project: "team/broker", takes_files: true } }),
+    [`/runs/${ID}/ticket`]: (route) => {
+      const { search } = new URL(route.request().url());
+      if (route.request().method() === "GET")
+        return json({ title: "", text: `<b>${search}`, attachment: "a.zip" })(route);
+      filed.push(search);
+      return json({ url: "https://example.org/7" })(route);
+    },
+  });
+  await expect(page.locator(".hero-row").getByRole("button")).toHaveText(["Run again", "Share"]);
+  const menu = await share(page);
+  const file = menu.getByRole("button", { name: "File in team/broker" });
+  await expect(file).toHaveCount(0);
+  await menu.getByRole("button", { name: "File a ticket" }).click();
+  const preview = menu.getByRole("group", { name: "Preview of the ticket" });
+  await expect(preview).toContainText("known upstream: see KAFKA-17754");
+  await expectAccessibleInBoth(page);
+  await page.setViewportSize({ width: 390, height: 900 });
+  await menu.getByRole("button", { name: "File elsewhere" }).click();
+  await expectNoOverflow(page);
+  await shoot(menu, "share-390");
+  await menu.getByLabel("Finding").selectOption({ label: "A replica outside the ISR became leader" });
+  await menu.getByLabel("hosts").check();
+  await expect(preview.locator("pre")).toHaveText("<b>?flavor=github&redact=hosts&anomaly=unclean-election");
+  await expect(preview).not.toContainText("known upstream");
+  expect(filed).toEqual([]);
+  await file.click();
+  await menu.getByRole("link", { name: "Open the ticket" }).press("Escape");
+  expect(filed).toEqual(["?redact=hosts&anomaly=unclean-election"]);
+  await expect(menu).toBeHidden();
+  await expect(page.getByRole("button", { name: "Share" })).toBeFocused();
+  expect(errors).toEqual([]);
+});
+
+test("a finding is shrunk from its report and from its page", async ({ page }) => {
+  await openPublished(page, { [`/runs/${ID}/shrink`]: json({ campaign: "20261123-1" }, 202) });
+  for (const path of [`/runs/${ID}`, `/findings/${LATE.signature}`]) {
+    await page.goto(path);
+    const sent = page.waitForRequest(`**/shrink?finding=${LATE.signature}`);
+    await page.getByRole("button", { name: "Shrink" }).last().click();
+    expect((await sent).method()).toBe("POST");
+    await expect(page).toHaveURL("/campaigns/20261123-1");
+  }
+  await openPublished(page, { [`/runs/${ID}/shrink`]: refuse(403, "forbidden", "it needs consent", "Ask.") });
+  await page.getByRole("button", { name: "Shrink" }).first().click();
+  await expect(page.getByRole("alert")).toContainText("It needs consent");
+});
+
+test("an upload, a watch, an application and a reader are offered no shrinking", async ({ page }) => {
+  const expectNone = async () => {
+    await expect(page.getByTestId("known-finding")).toHaveCount(2);
+    await expect(page.getByRole("button", { name: "Shrink" })).toHaveCount(0);
+  };
+  for (const more of [{ plan: null }, { plan: { watch: {} } }, { report: { ...PUBLISHED, model: "application" } }])
+    await openPublished(page, {}, more).then(expectNone);
+  await openPublished(page, { "/session": json({ ...SESSION, open: false, role: "read" }) }).then(expectNone);
+});
+
+test("report and finding show the replicas' batches under the proof, and the finding its versions", async ({
+  page,
+}) => {
+  await openPublished(page);
+  for (const [path, width] of [
+    [`/runs/${ID}`, 390],
+    [`/findings/${LATE.signature}`, 1280],
+  ] as const) {
+    await page.setViewportSize({ width, height: 900 });
+    await page.goto(path);
+    await page.getByText("kafka-dump-log").click();
+    await expect(page.locator(".segments figcaption")).toHaveText(["orders-1 on brokers 1, 2", "orders-1 on broker 3"]);
+    await expect(page.getByText(BATCH).last()).toBeVisible();
+    await expectNoOverflow(page);
+    await shoot(page.locator(".space-time").first(), `segments-${width}`);
+  }
+  await expect(page.getByTestId("answer")).toContainText(/processed twice.*Java client.*known upstream/);
+  await expect(page.getByRole("row", { name: "kafka 4.4.0" })).toContainText("0 of 2 runs");
+  await expect(page.getByRole("row", { name: "librdkafka" })).toContainText("1 of 3 runs");
+  await expectAccessibleInBoth(page);
+});
+
+test("a hundred faults leave the charts clear, and are bands again after zooming in", async ({ page }) => {
+  const bands = Array.from({ length: 100 }, (_, i) => ({
+    ...TIMELINE.bands[0],
+    fault: i,
+    start: i * 3e7,
+    end: (i + 1) * 3e7,
+  }));
+  const timeline = (route: Route) => {
+    const to = Number(new URL(route.request().url()).searchParams.get("to") ?? TIMELINE.to);
+    return json({ ...TIMELINE, operations: 500, bands, to })(route);
+  };
+  await open(page, "complete", [], {}, { [`/runs/${ID}/timeline`]: timeline });
+  const painted = () =>
+    page
+      .locator("#timeline canvas")
+      .nth(1)
+      .evaluate((canvas: HTMLCanvasElement) => {
+        const { data } = canvas.getContext("2d")!.getImageData(0, 0, canvas.width, canvas.height);
+        return data.filter((value, i) => i % 4 === 3 && value > 0).length / (data.length / 4);
+      });
+  await drawn(page);
+  expect(await painted()).toBeLessThan(0.2);
+  await page.goto(`/runs/${ID}#from=0&to=150000000`);
+  await expect.poll(painted).toBeGreaterThan(0.6);
 });

@@ -2,7 +2,7 @@
 
 import { expect, test } from "@playwright/test";
 import { dataOf, fill, template } from "./support/one-file";
-import { complaints, expectAccessibleInBoth, shoot, unfold } from "./support/page";
+import { complaints, expectAccessibleInBoth, share, shoot, unfold } from "./support/page";
 
 async function invalidRun(page: import("@playwright/test").Page): Promise<string> {
   const answer = await page.request.get("/api/v1/runs?verdict=invalid&name=e2e-broken");
@@ -47,6 +47,12 @@ test("it shows the run from the disk, without any request", async ({ page, conte
   await unfold(page, "take-away");
   await expect(page.locator("#take-away")).toContainText("5ea1ed");
   await expect(page.getByRole("link", { name: "Campaigns" })).toHaveCount(0);
+  await expect((await share(page)).getByRole("button")).toHaveText([
+    "Copy for GitHub",
+    "Copy for Jira",
+    "Copy a link to this view",
+  ]);
+  await expect(page.getByRole("button", { name: "Shrink" })).toHaveCount(0);
   await expect(page.getByRole("button", { name: "Download the evidence" })).toHaveCount(0);
   await expectAccessibleInBoth(page);
   await shoot(page, "one-file", { fullPage: true });

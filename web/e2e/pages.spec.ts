@@ -1,8 +1,21 @@
 // The pages beside the report, over answers in the shapes of the API's contract.
 
 import { expect, test } from "@playwright/test";
-import type { CampaignState } from "../src/api/types";
-import { campaign, CHOICES, DOCTOR, json, LISTED, mock, refuse, RUNS, SESSION } from "./support/mock";
+import type { Breach, CampaignState, Scorecard, ShrinkResult } from "../src/api/types";
+import {
+  campaign,
+  CHOICES,
+  DOCTOR,
+  json,
+  KNOWN,
+  LISTED,
+  mock,
+  refuse,
+  REMEDY,
+  RUNS,
+  SESSION,
+  UPSTREAM,
+} from "./support/mock";
 import { complaints, expectAccessibleInBoth, expectNoOverflow, shoot } from "./support/page";
 
 test("an empty store says what to do next", async ({ page }) => {
@@ -383,4 +396,87 @@ test("the pages fit a narrow screen", async ({ page }) => {
     await expectNoOverflow(page);
   }
   await shoot(page, "compare-narrow", { fullPage: true });
+});
+
+test("findings have a title, their harm and a search, and a published one is known upstream", async ({ page }) => {
+  const reported = { ...KNOWN[1], cluster: "staging", status: "reported" };
+  await mock(page, { "/findings": json({ findings: [...KNOWN, reported] }) });
+  await page.goto("/findings");
+  const rows = page.getByTestId("finding");
+  await expect(rows.locator(".tag")).toHaveText(["open", "known upstream", "reported"]);
+  await expectAccessibleInBoth(page);
+  await page.getByRole("searchbox").fill("Twice kafka-17754 upstream");
+  await expect(rows).toHaveText([/^A late request ended the next transaction2 inputs were processed twice/]);
+  await expect(rows.getByRole("link", { name: "KAFKA-17754" })).toHaveAttribute("href", UPSTREAM);
+  // That version was tried, and showed none of them.
+  await page.getByRole("searchbox").fill("4.4.0");
+  await expect(page.getByText("No finding matches.")).toBeVisible();
+});
+
+test("an audit shows its verdict, what is broken first, and the published bug", async ({ page }) => {
+  const effort = { runs: 1, faults: 3, aimed: 0, records: 900 };
+  const breach: Partial<Breach> = { run: "a/b", signature: "late", title: "aborted read", published: REMEDY };
+  const rows = Object.entries({ durability: "kept", order: "kept", isolation: "broken" }).map(([name, standing]) => ({
+    promise: name,
+    name,
+    standing,
+    effort,
+  }));
+  const scorecard = {
+    id: LISTED.id,
+    cluster: "kafka",
+    verdict: "invalid",
+    rows,
+    findings: [breach],
+    effort,
+    faults: {},
+    spent_ms: 1,
+  } as Scorecard;
+  const items = [
+    ["done", "invalid"],
+    ["running", "invalid"],
+    ["running", "valid"],
+  ].map(([state, verdict], i) => ({ ...LISTED, id: String(i), audit: true, state, verdict }));
+  await mock(page, {
+    "/campaigns": json({ items, total: 3 }),
+    "/campaigns/0": json({ ...campaign("done"), scorecard }),
+  });
+  await page.goto("/campaigns");
+  await expect(page.locator(".campaigns td:first-child")).toHaveText(["invalid", "invalid running", "running"]);
+  await page.getByRole("link", { name: "scorecard" }).first().click();
+  await expect(page.getByTestId("campaign").locator(".verdict")).toHaveText("invalid");
+  await expect(page.getByTestId("scorecard").getByRole("rowheader")).toHaveText([
+    "late",
+    "Isolation",
+    "Durability",
+    "Order",
+  ]);
+  for (const part of [page.getByTestId("finding-late"), page.locator(".grounds")])
+    await expect(part.getByRole("link", { name: "KAFKA-17754" })).toHaveAttribute("href", UPSTREAM);
+});
+
+test("a campaign that shrinks shows its result and its trials in place of the matrix", async ({ page }) => {
+  const shrink: ShrinkResult = {
+    run: "audit-txn/20261123T120431.207Z",
+    finding: "late-end-of-transaction",
+    conclusion: "1 fault, seen in 5 of 5",
+    command: "perjury run --cluster kafka --workload txn --faults late-request --time-limit 10s",
+    best: "shrink/2",
+    trials: [
+      { run: "shrink/1", change: "without faults", faults: 0, showed: false },
+      { run: "shrink/2", change: "only the first fault", faults: 1, showed: true },
+      { run: null, change: "one broker", faults: 1, showed: null },
+    ],
+  };
+  await mock(page, { "/campaigns/20261123-1": json({ ...campaign("done"), shrink }) });
+  await page.setViewportSize({ width: 390, height: 900 });
+  await page.goto("/campaigns/20261123-1");
+  await expect(page.getByTestId("conclusion")).toHaveText(shrink.conclusion);
+  await expect(page.locator(".command code")).toHaveText(shrink.command ?? "");
+  await expect(page.getByRole("link", { name: "shrink/2" })).toHaveAttribute("href", "/runs/shrink/2");
+  await expect(page.getByTestId("trial").locator("td:last-child")).toHaveText(["not seen", "seen", "not finished"]);
+  await expect(page.getByText("Verdicts by setting and seed")).toHaveCount(0);
+  await expectNoOverflow(page);
+  await expectAccessibleInBoth(page);
+  await shoot(page, "shrink", { fullPage: true });
 });

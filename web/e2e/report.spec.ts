@@ -1,7 +1,7 @@
 // Walks the pages of a running server over a store that has at least one invalid run, as a reader of a report would.
 
 import { expect, type Page, test } from "@playwright/test";
-import { complaints, drawn, expectAccessible, expectNoOverflow, picture, shoot, unfold } from "./support/page";
+import { complaints, drawn, expectAccessible, expectNoOverflow, picture, share, shoot, unfold } from "./support/page";
 
 interface ListedRun {
   id: string;
@@ -79,8 +79,6 @@ test("the first screen has the verdict, what to do with it, four facts and the p
   const hero = page.locator(".hero");
   for (const what of [
     page.getByTestId("verdict"),
-    hero.getByRole("button", { name: "Download the evidence" }),
-    hero.getByRole("button", { name: "Copy for GitHub" }),
     hero.getByRole("button", { name: "Run again" }),
     hero.getByRole("button", { name: "Share" }),
     hero.locator("svg.proof-svg").first(),
@@ -89,6 +87,9 @@ test("the first screen has the verdict, what to do with it, four facts and the p
   await expect(hero.locator(".hero-facts dt")).toHaveText(["Promise", "Fault", "Extent", "Proof"]);
   await shoot(page, "first-screen");
   await picture(page, "report");
+  const menu = await share(page);
+  for (const name of ["Download the evidence", "Copy for GitHub", "Share for 7 days"])
+    await expect(menu.getByRole("button", { name })).toBeInViewport({ ratio: 1 });
 });
 
 // One finding takes three screens; how many a broken cluster shows differs from run to run.
@@ -121,7 +122,7 @@ for (const [name, screens] of [
   });
 }
 
-test("three clicks lead from the list to the log line that proves the cause, one copies the ticket", async ({
+test("three clicks lead from the list to the log line that proves the cause, two copy the ticket", async ({
   page,
   context,
 }) => {
@@ -131,6 +132,7 @@ test("three clicks lead from the list to the log line that proves the cause, one
   const hero = page.locator(".hero");
   await hero.getByText("with the brokers’ log lines").first().click();
   await expect(hero.locator(".space-time-line").first()).toBeVisible();
+  await share(page);
   await hero.getByRole("button", { name: "Copy for GitHub" }).click();
   const copied = () => page.evaluate(() => navigator.clipboard.readText());
   await expect.poll(copied).toContain("**Expected:**");

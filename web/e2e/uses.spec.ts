@@ -6,7 +6,17 @@ import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, type Page, test } from "@playwright/test";
 import { unzipSync } from "fflate";
-import { complaints, expectAccessibleInBoth, expectAccessibleInDark, picture, shoot } from "./support/page";
+import type { RunDetail } from "../src/api/types";
+import { DOCTOR, json } from "./support/mock";
+import {
+  complaints,
+  expectAccessibleInBoth,
+  expectAccessibleInDark,
+  expectNoOverflow,
+  picture,
+  share,
+  shoot,
+} from "./support/page";
 
 interface Listed {
   id: string;
@@ -98,6 +108,25 @@ test("choices are written into the plan, and what can be done to the cluster is 
   expect(errors).toEqual([]);
 });
 
+test("a client library and its version are written into the plan, and taken out again", async ({ page }) => {
+  await page.goto("/campaigns/new");
+  await expect(page.getByTestId("plan-ok")).toBeVisible();
+  const text = page.getByRole("textbox", { name: "Plan, as TOML" });
+  // The test must not depend on whether this machine has Java.
+  await page.route("**/plans/doctor", json(DOCTOR));
+  await page.getByLabel("Client library").selectOption("java");
+  await page.getByLabel("Client version").fill("4.0");
+  await page.getByLabel("Client version").blur();
+  await expect(text).toHaveValue(/client = "java"/);
+  await expect(text).toHaveValue(/client_version = "4.0"/);
+  await shoot(page, "use-client");
+  await page.setViewportSize({ width: 390, height: 900 });
+  await expectNoOverflow(page);
+  await page.getByLabel("Client library").selectOption({ label: "default (librdkafka)" });
+  await expect(text).not.toHaveValue(/^client(_version)? =/m);
+  await expect(page.getByTestId("plan-ok")).toBeVisible();
+});
+
 test("a plan that was begun can be started after a reload", async ({ page }) => {
   const errors = complaints(page);
   const start = page.getByRole("button", { name: "Start the campaign" });
@@ -149,9 +178,10 @@ test("one choice of redaction governs the main download and the ticket", async (
   await page.goto(`/runs/${(await invalidRun(page)).id}`);
   const hero = page.locator(".hero");
   await expect(hero).toContainText("perjury-queue");
-  await hero.getByRole("button", { name: "Redact" }).click();
+  await share(page);
+  await expect(hero.getByRole("button", { name: "Share for 7 days" })).toBeVisible();
   await hero.getByLabel("keys", { exact: true }).check();
-  await expect(hero.getByRole("button", { name: "Share" })).toHaveCount(0);
+  await expect(hero.getByRole("button", { name: "Share for 7 days" })).toHaveCount(0);
   await hero.getByRole("button", { name: "Copy for GitHub" }).click();
   const copied = () => page.evaluate(() => navigator.clipboard.readText());
   await expect.poll(copied).toContain("topic-a");
@@ -169,6 +199,7 @@ test("the evidence shows the same verdict from the disk with the network cut", a
   await page.goto(`/runs/${run.id}`);
   const told = (await page.getByTestId("verdict").textContent()) ?? "";
   expect(told).not.toBe("");
+  await share(page);
   const waiting = page.waitForEvent("download", { timeout: 100_000 });
   await page.getByRole("button", { name: "Download the evidence" }).click();
   const download = await waiting;
@@ -203,7 +234,8 @@ test("a finding is known in every run, and its ticket opens filled in", async ({
   const errors = complaints(page);
   const run = await invalidRun(page);
   await page.goto(`/runs/${run.id}`);
-  await page.getByRole("button", { name: "Create an issue" }).click();
+  await share(page);
+  await page.getByRole("button", { name: "File a ticket" }).click();
   await page.getByLabel("Address of the project").fill("https://github.com/team/broker");
   const form = new URL((await page.getByRole("link", { name: "Open the filled form" }).getAttribute("href")) ?? "");
   expect(form.href.length).toBeLessThanOrEqual(8000);
@@ -215,6 +247,7 @@ test("a finding is known in every run, and its ticket opens filled in", async ({
 
   const known = page.getByTestId("known-finding").first();
   const name = await known.locator("b").innerText();
+  const { report } = (await (await page.request.get(`/api/v1/runs/${run.id}`)).json()) as RunDetail;
   await known.getByRole("button", { name: "Change" }).click();
   await known.getByLabel("Issue").fill("https://github.com/team/broker/issues/7");
   await known.getByRole("button", { name: "Save" }).click();
@@ -225,8 +258,11 @@ test("a finding is known in every run, and its ticket opens filled in", async ({
   await expect(row).toContainText(/testbed \d+\.\d+/);
   await expectAccessibleInBoth(page);
   await shoot(page, "use-findings");
+  const signature = await row.locator(".signature").innerText();
+  expect(report?.findings?.map((finding) => finding.signature)).toContain(signature);
   await row.getByRole("link", { name }).click();
-  await expect(page).toHaveURL(`/findings/${name}?cluster=testbed`);
+  await expect(page).toHaveURL(`/findings/${signature}?cluster=testbed`);
+  await expect(page.getByTestId("finding-title")).toHaveText(name);
   await expect(page.getByRole("link", { name: "ticket 7" })).toBeVisible();
   await expect(page.locator("#latest svg").first()).toBeVisible();
   await expect(page.locator("#meaning")).toContainText("Likely causes");

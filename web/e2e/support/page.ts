@@ -38,6 +38,12 @@ export async function unfold(page: Page, id: string): Promise<void> {
   await expect(page.locator(`#${id} .section-body`)).toBeVisible();
 }
 
+/** Opens the Share menu of a report. */
+export async function share(page: Page): Promise<Locator> {
+  await page.getByRole("button", { name: "Share", exact: true }).click();
+  return page.getByRole("group", { name: "Share", exact: true });
+}
+
 /** Waits until the charts show all that was asked for: until then they are drawn anew. */
 export async function drawn(page: Page): Promise<void> {
   await expect(page.locator("#timeline canvas").nth(1)).toBeVisible();
