@@ -1,7 +1,7 @@
 //! The errors that the fault `error-response` gives.
 //!
 //! Each must be true of what happened. One that says that nothing was done keeps its request from the broker; one that leaves the
-//! outcome open, or answers a query, replaces the broker's response. Permanent errors are left out: after an attempt that was written
+//! outcome open, or answers a query, replaces the broker's response. No write is refused for good: after an attempt that was written
 //! and not answered, no correct broker would call the same batch too large.
 
 use super::rules::{Direction, FrameAction, Scope};
@@ -95,6 +95,31 @@ fn allowed(api: ApiKey) -> Allowed {
     }
 }
 
+/// The errors after which a client may rightly give up. They come only by name, since its end would be no finding.
+fn permanent(api: ApiKey) -> Allowed {
+    use ApiKey::*;
+    let none = Allowed::default();
+    match api {
+        Produce => Allowed { of_partitions: &[UnknownServerError], ..none },
+        Fetch => Allowed {
+            of_partitions: &[UnknownServerError, TopicAuthorizationFailed, CorruptMessage],
+            ..none
+        },
+        ListOffsets => {
+            Allowed { of_partitions: &[UnknownServerError, TopicAuthorizationFailed], ..none }
+        }
+        OffsetFetch => {
+            Allowed { of_request: &[UnknownServerError, GroupAuthorizationFailed], ..none }
+        }
+        JoinGroup | SyncGroup | Heartbeat | ConsumerGroupHeartbeat => {
+            Allowed { instead: &[UnknownServerError, GroupAuthorizationFailed], ..none }
+        }
+        FindCoordinator | InitProducerId | OffsetCommit | TxnOffsetCommit | AddPartitionsToTxn
+        | AddOffsetsToTxn | EndTxn => Allowed { of_request: &[UnknownServerError], ..none },
+        _ => none,
+    }
+}
+
 /// Kafka's name of an error code, such as `NOT_COORDINATOR`.
 #[must_use]
 pub fn error_name(code: i16) -> String {
@@ -107,14 +132,9 @@ pub fn error_name(code: i16) -> String {
     name
 }
 
-/// One of the ways to give this API the `wanted` error, or any. `pick` says which.
-pub(super) fn choose(
-    api: i16,
-    wanted: Option<&str>,
-    pick: u64,
-) -> Result<(Direction, FrameAction), String> {
-    let Allowed { instead, of_request, of_partitions } =
-        ApiKey::try_from(api).map(allowed).unwrap_or_default();
+fn ways_of(
+    Allowed { instead, of_request, of_partitions }: Allowed,
+) -> Vec<(i16, Direction, FrameAction)> {
     let codes = |all: Errors| all.iter().map(ResponseError::code);
     let mut ways =
         Vec::from_iter(codes(instead).map(|code| (code, Direction::Up, FrameAction::Refuse(code))));
@@ -125,6 +145,19 @@ pub(super) fn choose(
     ] {
         ways.extend(codes(all).map(|code| (code, Direction::Down, FrameAction::Fail(code, scope))));
     }
+    ways
+}
+
+/// One of the ways to give this API the `wanted` error, or any that passes. `pick` says which.
+pub(super) fn choose(
+    api: i16,
+    wanted: Option<&str>,
+    pick: u64,
+) -> Result<(Direction, FrameAction), String> {
+    let api = ApiKey::try_from(api).ok();
+    let mut ways = Vec::from_iter(
+        [api.map(allowed), wanted.and(api).map(permanent)].into_iter().flatten().flat_map(ways_of),
+    );
     let names =
         std::collections::BTreeSet::from_iter(ways.iter().map(|(code, ..)| error_name(*code)));
     ways.retain(|(code, ..)| {
@@ -143,6 +176,17 @@ pub(super) fn choose(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_permanent_error_comes_only_by_name() {
+        let is_permanent = |wanted, pick| {
+            matches!(choose(0, wanted, pick), Ok((Direction::Down, FrameAction::Fail(-1, _))))
+        };
+        assert!(
+            (0..40).all(|pick| is_permanent(Some("UNKNOWN_SERVER_ERROR"), pick)
+                && !is_permanent(None, pick))
+        );
+    }
 
     #[test]
     fn an_error_that_denies_a_write_keeps_it_from_the_broker() {
