@@ -4,6 +4,7 @@
 
 use crate::audit::Audit;
 use crate::matrix::{Resolved, setting_of};
+use crate::shrink::Shrink;
 use chrono::{DateTime, Utc};
 use perjury_run::RunPlan;
 use perjury_store::{Estimate, RunId, Store, StoreError, free_name, write_json, write_whole};
@@ -168,6 +169,9 @@ pub struct Campaign {
     /// The state of an audit, which adds each round of runs when the one before has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audit: Option<Box<Audit>>,
+    /// That of a search for a smaller experiment, which adds one run after the other.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shrink: Option<Box<Shrink>>,
 }
 
 /// The number of a campaign's runs by state and by verdict.
@@ -370,14 +374,16 @@ impl CampaignStore {
         self.room_for(runs.len())?;
         let id = self.free_id(name, now)?;
         let audit = runs.first().and_then(|run| run.audit.clone());
+        let shrink = runs.first().and_then(|run| run.shrink.clone());
         let campaign = Campaign {
             id: id.clone(),
             name: name.to_owned(),
             state: CampaignState::Queued,
             created: now,
-            rerun_interrupted: rerun_interrupted || audit.is_some(),
+            rerun_interrupted: rerun_interrupted || audit.is_some() || shrink.is_some(),
             runs: runs.iter().enumerate().map(CampaignRun::queued).collect(),
             audit,
+            shrink,
         };
         let making = self.root.join(format!(".making-{id}"));
         fs::create_dir_all(&making).map_err(StoreError::io("create", &making))?;
@@ -499,11 +505,13 @@ impl CampaignStore {
         Ok(plans.swap_remove(index))
     }
 
-    /// Adds the next round of an audit. Its plans are saved at once, and count when the campaign is saved too.
+    /// Adds the next round of an audit, or the next run of a shrink. Its plans are saved at once, and count when the campaign is saved too.
     pub(crate) fn extend(&self, campaign: &mut Campaign) -> Result<(), CampaignStoreError> {
         let mut plans = self.plans(&campaign.id)?;
         plans.truncate(campaign.runs.len());
-        for run in campaign.audit.as_mut().map(|audit| audit.next(&plans)).unwrap_or_default() {
+        let mut next = campaign.audit.as_mut().map(|audit| audit.next(&plans)).unwrap_or_default();
+        next.extend(campaign.shrink.as_mut().and_then(|shrink| shrink.next(&plans)));
+        for run in next {
             campaign.runs.push(CampaignRun::queued((plans.len(), &run)));
             plans.push(run.plan);
         }
@@ -572,16 +580,4 @@ fn is_id(text: &str) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_copy_of_its_descriptor_does_not_keep_a_dropped_lock() {
-        let dir = tempfile::tempdir().unwrap();
-        let campaigns = CampaignStore::open(Arc::new(Store::open(dir.path()).unwrap())).unwrap();
-        let lock = campaigns.lock().unwrap().unwrap();
-        let _inherited = lock.file.try_clone().unwrap();
-        drop(lock);
-        assert!(campaigns.lock().unwrap().is_some());
-    }
-}
+mod tests;

@@ -9,11 +9,13 @@ mod campaign_store;
 mod deleted_runs;
 mod examples;
 mod executor;
+mod findings;
 mod matrix;
 mod nearest;
 mod overview;
 mod queue;
 mod retention;
+pub mod shrink;
 
 pub use campaign_store::{
     Campaign, CampaignRun, CampaignState, CampaignStore, CampaignStoreError, Counts, ExecutorLock,
@@ -22,6 +24,7 @@ pub use campaign_store::{
 pub use deleted_runs::trend;
 pub use examples::{EXAMPLE_PLANS, ExamplePlan};
 pub use executor::{Executor, INSTALL, ProcessExecutor};
+pub use findings::DescribedFinding;
 pub use matrix::{
     CampaignPlan, Matrix, PLAN_BYTES_MAX, PlanError, PlanLookup, RUNS_MAX, Resolved, Seeds,
     parse as parse_plan, plan_schema, resolve as resolve_plan,

@@ -5,6 +5,7 @@
 
 use crate::audit::{Audit, AuditPlan};
 use crate::nearest;
+use crate::shrink::{Shrink, ShrinkPlan};
 use perjury_run::{Author, Overrides, ResolveContext, RunPlan, Settings};
 use perjury_store::{BadId, Retention, RunId, Store};
 use perjury_worker::plan::Workload;
@@ -123,9 +124,12 @@ pub struct CampaignPlan {
     /// Makes the campaign an audit: it chooses workloads and faults for the cluster of `[run]` itself, beginning with the first seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audit: Option<AuditPlan>,
-    /// A run, `<name>/<time>`, whose plan is repeated exactly. If it is set, only `name` and `repeats` apply.
+    /// A run, `<name>/<time>`, whose plan is repeated exactly. If it is set, only `name`, `repeats` and `[shrink]` apply.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay: Option<String>,
+    /// Repeats the run of `replay` with less and less, as `perjury shrink --rerun` does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shrink: Option<ShrinkPlan>,
 }
 
 fn one() -> u32 {
@@ -182,6 +186,9 @@ pub struct Resolved {
     /// The audit that begins with it, and chooses the runs after it.
     #[serde(skip)]
     pub audit: Option<Box<Audit>>,
+    /// The same for the search for a smaller experiment.
+    #[serde(skip)]
+    pub shrink: Option<Box<Shrink>>,
 }
 
 /// Returns the plan of an earlier run for [`CampaignPlan::replay`], or an error message if there is none.
@@ -226,11 +233,21 @@ pub fn resolve(
     if let Some(name) = name.filter(|name| !name.trim().is_empty()) {
         name.clone_into(&mut plan.name);
     }
-    let runs = plan.expand(asked, &|id| {
+    let dir = |id: &str| {
         let id: RunId = id.parse().map_err(|e: BadId| e.to_string())?;
-        let found = store.run_dir(&id).and_then(|dir| dir.plan()).map_err(|e| e.to_string())?;
+        store.run_dir(&id).map_err(|e| e.to_string())
+    };
+    let mut runs = plan.expand(asked, &|id| {
+        let found = dir(id)?.plan().map_err(|e| e.to_string())?;
         found.ok_or_else(|| format!("the run {id} has no plan.json"))
     })?;
+    if let Some(shrink) = &plan.shrink {
+        let first = match (&plan.replay, &runs[..]) {
+            (Some(id), [whole]) => dir(id).and_then(|dir| shrink.begin(&dir, &whole.plan)),
+            _ => Err("it needs a run in replay, and takes no repeats".to_owned()),
+        };
+        runs = vec![first.map_err(|why| vec![PlanError::new("shrink", why, "")])?];
+    }
     Ok((plan, runs))
 }
 
@@ -357,6 +374,7 @@ impl CampaignPlan {
             seed: plan.worker.seed,
             plan: plan.clone(),
             audit: None,
+            shrink: None,
         };
         if self.repeats as usize > RUNS_MAX {
             return Err(wrong(format!("{} repeats are more than {RUNS_MAX} runs", self.repeats)));
@@ -441,7 +459,7 @@ impl CampaignPlan {
         if self.repeats > 1 {
             summary = format!("{summary} · repeat {repeat}");
         }
-        Ok(Resolved { name, summary, seed, plan, audit: None })
+        Ok(Resolved { name, summary, seed, plan, audit: None, shrink: None })
     }
 }
 

@@ -369,6 +369,7 @@ mod tests {
             });
         Campaign {
             audit: None,
+            shrink: None,
             id: id.into(),
             name: "c".into(),
             state: CampaignState::Running,

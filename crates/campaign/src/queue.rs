@@ -258,6 +258,7 @@ impl Queue {
         let dirs = self.begin(&mut campaign, runs)?;
         let halt = stop.child_token();
         let patience = campaign.audit.as_ref().map(|audit| audit.patience());
+        let patience = patience.or(campaign.shrink.as_ref().map(|shrink| shrink.time_left()));
         let is_overdue = || patience.is_some_and(|patience| began.elapsed() > patience);
         let made = {
             let mut making = match &dirs[..] {
@@ -281,6 +282,7 @@ impl Queue {
             return Ok(());
         }
         let why = match &made {
+            _ if is_overdue() && campaign.shrink.is_some() => "the time ran out",
             _ if is_overdue() => "the audit's time ran out",
             Err(why) => why.as_str(),
             Ok(()) if halt.is_cancelled() => "the campaign was cancelled",
@@ -293,12 +295,21 @@ impl Queue {
         self.update(&mut campaign)
     }
 
-    /// Once all runs of an audit's round have ended, lets it learn from them and choose the next.
+    /// Once all runs of an audit or a shrink have ended, lets it learn from the last and choose the next.
     fn advance(
         &self,
         campaign: &mut Campaign,
         took: Option<Duration>,
     ) -> Result<(), CampaignStoreError> {
+        if let (Some(shrink), Some(run)) = (&mut campaign.shrink, campaign.runs.last())
+            && let Some(id) = chosen(run)
+        {
+            let took = took.unwrap_or(Duration::from_millis(run.expected_ms));
+            if let Ok(dir) = self.campaigns.store().run_dir(&id) {
+                shrink.learn(&dir, run.state == RunState::Done, took);
+            }
+            return self.campaigns.extend(campaign);
+        }
         let Some(audit) = &mut campaign.audit else { return Ok(()) };
         let runs = campaign.runs.get(audit.open_runs()).unwrap_or_default();
         let ended = runs.iter().map(|run| {

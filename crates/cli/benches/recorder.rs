@@ -76,7 +76,9 @@ async fn measure(name: &str, clients: u32, burst: u32, nodes: u32) {
         "{name}, {nodes} nodes, {clients} clients, {burst} records at once, acks=all, idempotence"
     );
     println!("{:>6} {:>14} {:>14} {:>7}", "round", "without /s", "recorded /s", "ratio");
-    let witness = placement.proxy.then(|| Arc::new(Witness::new(wire, shared.recorder.clone())));
+    let witness = placement.proxy.then(|| {
+        Arc::new(Witness::new(wire, shared.recorder.clone(), std::time::SystemTime::now()))
+    });
     let witnessed =
         Arc::new(Shared { witness, ..shared.with_plan(shared.plan.clone(), Arc::default()) });
     let mut ratios = Vec::new();

@@ -88,7 +88,7 @@ enum Command {
     /// Execute many runs from one plan file.
     Campaign(commands::campaign::Args),
     /// Repeat a run with exactly the same plan.
-    Replay(commands::store::Replay),
+    Replay(commands::replay::Replay),
     /// List the violations of all runs by cause, with how often each was seen.
     Findings(commands::findings::Args),
     /// Reduce an invalid history to the few operations that show the violation.
@@ -170,7 +170,7 @@ fn main() -> ExitCode {
         Command::Generate(generate) => commands::generate::run(&generate, args.quiet),
         Command::Serve(serve) => commands::serve::run(&serve),
         Command::Campaign(campaign) => commands::campaign::run(campaign, args.quiet),
-        Command::Replay(replay) => commands::store::replay(&replay, args.quiet),
+        Command::Replay(replay) => commands::replay::replay(&replay, args.quiet),
         Command::Reindex(reindex) => commands::store::reindex(&reindex),
         Command::Prune(prune) => commands::store::prune(&prune),
         Command::Token(token) => commands::token::run(&token),

@@ -50,10 +50,16 @@ pub(crate) fn typed(path: &Path) -> String {
 /// What the user means by a run: a path, or in the store `latest`, NAME/TIME, or NAME for the latest of that name. An
 /// audit's name or identifier means its run with the worst finding.
 pub(crate) fn located(run: &Path, store: &Path) -> PathBuf {
+    located_with(run, store, None)
+}
+
+/// The same, but an audit means its run with this finding or anomaly, if it has one.
+pub(crate) fn located_with(run: &Path, store: &Path, finding: Option<&str>) -> PathBuf {
+    let of_audit = |audit: StoredAudit| audit.worst_run(finding).or_else(|| audit.worst_run(None));
     let stored = [store.join(run).join("latest"), store.join(run)];
     stored
         .into_iter()
         .find(|place| !run.exists() && place.is_dir())
-        .or_else(|| Some(StoredAudit::named(run, store)?.worst_run(None)?.path().to_owned()))
+        .or_else(|| Some(of_audit(StoredAudit::named(run, store)?)?.path().to_owned()))
         .unwrap_or_else(|| run.to_owned())
 }

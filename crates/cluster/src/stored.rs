@@ -1,7 +1,8 @@
-//! Reads from a node's segment files which producers raised their epoch. Brokers do not log that; only the batch headers show it
+//! Finds a node's segment files, and reads from them which producers raised their epoch. Brokers do not log that; only the batch headers show it
 //! (Kafka documentation, message format).
 
 use perjury_history::StoredEpoch;
+use perjury_records::Header;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
@@ -11,10 +12,6 @@ use std::path::{Path, PathBuf};
 const DEPTH_MAX: u32 = 1;
 /// A longer log is not read: the verdict does not depend on it, and should not wait for it.
 const LOG_BYTES_MAX: u64 = 256 << 20;
-const HEADER_BYTES: usize = 61;
-/// A batch's length does not include the bytes up to the end of the length field.
-const UNCOUNTED_BYTES: i64 = 12;
-const TRANSACTIONAL: i64 = 0x10;
 
 /// The epochs in the logs of a topic under `data`, for each idempotent producer that has written in a raised epoch.
 /// Transactional producers raise theirs routinely and are skipped, as is unreadable data.
@@ -22,8 +19,7 @@ const TRANSACTIONAL: i64 = 0x10;
 pub fn epochs(data: &Path, topic: &str, partitions: i32) -> Vec<StoredEpoch> {
     let mut all = Vec::new();
     for partition in 0..partitions {
-        let mut files = segments(data, &format!("{topic}-{partition}"), DEPTH_MAX);
-        files.sort();
+        let files = segments(data, &format!("{topic}-{partition}"));
         let bytes: u64 = files.iter().filter_map(|file| Some(file.metadata().ok()?.len())).sum();
         let mut found = BTreeMap::new();
         for file in files.iter().filter(|_| bytes <= LOG_BYTES_MAX) {
@@ -38,8 +34,16 @@ pub fn epochs(data: &Path, topic: &str, partitions: i32) -> Vec<StoredEpoch> {
     all
 }
 
-/// The segment files in the folder of a topic-partition. The embedded cluster adds a dash and the topic's id to its name.
-fn segments(dir: &Path, key: &str, depth: u32) -> Vec<PathBuf> {
+/// The segment files of a topic-partition under `data`, in the order of their offsets.
+#[must_use]
+pub fn segments(data: &Path, key: &str) -> Vec<PathBuf> {
+    let mut files = below(data, key, DEPTH_MAX);
+    files.sort();
+    files
+}
+
+/// The embedded cluster adds a dash and the topic's id to the name of a partition's folder.
+fn below(dir: &Path, key: &str, depth: u32) -> Vec<PathBuf> {
     let entries = |dir: &Path| fs::read_dir(dir).into_iter().flatten().flatten().map(|e| e.path());
     let mut found = Vec::new();
     for path in entries(dir) {
@@ -48,7 +52,7 @@ fn segments(dir: &Path, key: &str, depth: u32) -> Vec<PathBuf> {
             found
                 .extend(entries(&path).filter(|file| file.extension().is_some_and(|e| e == "log")));
         } else if depth > 0 {
-            found.extend(segments(&path, key, depth - 1));
+            found.extend(below(&path, key, depth - 1));
         }
     }
     found
@@ -60,21 +64,13 @@ fn read(
     found: &mut BTreeMap<(i64, i16), StoredEpoch>,
 ) -> io::Result<()> {
     let mut reader = BufReader::new(File::open(file)?);
-    let mut header = [0; HEADER_BYTES];
-    while reader.read_exact(&mut header).is_ok() {
-        let number = |at: usize, bytes: usize| {
-            let sign = if header[at] < 0x80 { 0 } else { -1 };
-            header[at..at + bytes].iter().fold(sign, |n: i64, byte| n << 8 | i64::from(*byte))
-        };
-        let (offset, length, magic) = (number(0, 8), number(8, 4), number(16, 1));
-        let rest = length + UNCOUNTED_BYTES - HEADER_BYTES as i64;
-        if magic != 2 || rest < 0 {
-            break;
-        }
-        let (attributes, last_delta) = (number(21, 2), number(23, 4));
-        let (producer_id, sequence) = (number(43, 8), number(53, 4));
-        let epoch = i16::from_be_bytes([header[51], header[52]]);
-        if producer_id >= 0 && attributes & TRANSACTIONAL == 0 {
+    let mut bytes = [0; Header::BYTES];
+    while let Some(header) = reader.read_exact(&mut bytes).ok().and_then(|()| Header::read(&bytes))
+    {
+        let Header { base_offset: offset, last_offset, producer_id, producer_epoch: epoch, .. } =
+            header;
+        let sequence = i64::from(header.base_sequence);
+        if producer_id >= 0 && !header.is_transactional {
             let stored = found.entry((producer_id, epoch)).or_insert_with(|| StoredEpoch {
                 topic: topic.to_owned(),
                 partition,
@@ -83,10 +79,10 @@ fn read(
                 offsets: (offset, offset),
                 sequences: (sequence, sequence),
             });
-            stored.offsets.1 = offset.saturating_add(last_delta);
-            stored.sequences.1 = sequence + last_delta;
+            stored.offsets.1 = last_offset;
+            stored.sequences.1 = sequence + (last_offset - offset);
         }
-        reader.seek_relative(rest)?;
+        reader.seek_relative((header.size - Header::BYTES) as i64)?;
     }
     Ok(())
 }

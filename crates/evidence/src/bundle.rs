@@ -93,7 +93,7 @@ pub fn bundle(
     wanted: &EvidenceOptions,
     key: Option<&SecretKey>,
 ) -> Result<Bundle, EvidenceError> {
-    let prepared = Prepared::new(source, wanted)?;
+    let mut prepared = Prepared::new(source, wanted)?;
     let Page { html, data_sha256 } = data::page(&prepared, key)?;
     let mut files = texts(&prepared);
     files.insert(1, (PAGE.into(), html.into_bytes()));
@@ -102,6 +102,7 @@ pub fn bundle(
         files.push((SHRUNK.into(), shrunk.text.clone()));
     }
     files.extend(prepared.configs.iter().cloned());
+    files.append(&mut prepared.originals.files);
     let mut manifest = Manifest {
         schema: SCHEMA.into(),
         tool: texts::tool(),

@@ -28,6 +28,7 @@ mod hash;
 pub mod https;
 mod judged;
 mod opened;
+mod originals;
 mod page;
 mod prepared;
 mod proof;

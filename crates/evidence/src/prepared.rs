@@ -2,6 +2,7 @@
 //! Everything in a bundle comes from here, so no original data can leak.
 
 use crate::error::EvidenceError;
+use crate::originals::{Originals, forget_trace};
 use crate::redact::{Cleaner, Dictionary, Redaction};
 use crate::shrunk::{Shrunk, shrunk};
 use crate::source::{Source, native};
@@ -82,6 +83,8 @@ pub(crate) struct Prepared {
     pub(crate) lines: Vec<Line>,
     /// Configurations of nodes: path and content.
     pub(crate) configs: Vec<(String, Vec<u8>)>,
+    /// The segments and the capture of its finding.
+    pub(crate) originals: Originals,
 }
 
 impl Prepared {
@@ -99,11 +102,16 @@ impl Prepared {
         }
         filter.plan(&mut plan);
         filter.json(&mut summary["problem"]);
-        let dir = dir.filter(|_| !filter.withholds_logs());
         if before.is_of_application() && (wanted.redaction.keys || wanted.redaction.values) {
             return Err(EvidenceError::NotRedactable);
         }
         let focus = focus(&id, &before, wanted.anomaly.as_deref())?;
+        let originals = Originals::of(
+            dir.as_ref(),
+            focus.as_ref().and_then(|one| one.finding(&before)),
+            wanted.redaction,
+        )?;
+        let dir = dir.filter(|_| !filter.withholds_logs());
         let mut lines = match &dir {
             Some(dir) if before.is_of_application() => whole_output(dir, &history)?,
             Some(dir) => match whole_output(dir, &history)? {
@@ -129,6 +137,7 @@ impl Prepared {
             nodes: dir.map(|dir| dir.nodes()).unwrap_or_default(),
             redaction: wanted.redaction,
             filter,
+            originals,
             id,
             text,
             history,
@@ -389,7 +398,7 @@ fn pseudonymous(cleaner: &mut Cleaner, history: &History) -> Vec<u8> {
     // Writing to memory cannot fail.
     let _ = jsonl::write_header(&mut out, &cleaner.header(&history.header));
     for event in history.events() {
-        let _ = jsonl::write_event(&mut out, &cleaner.event(event));
+        let _ = jsonl::write_event(&mut out, &cleaner.event(forget_trace(event)));
     }
     if history.torn {
         out.extend_from_slice(b"{\"index\":");

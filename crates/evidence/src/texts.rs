@@ -26,9 +26,19 @@ pub(crate) fn export<'r>(run: &str, report: &'r Report, header: &Header) -> Expo
     export
 }
 
-/// The report in the forms that people read: name and content.
-pub(crate) fn renderings(run: &str, report: &Report, header: &Header) -> [(String, String); 3] {
-    let mut export = export(run, report, header);
+/// The member with the signature of the finding that a bundle is about.
+pub(crate) const FINDING: &str = "finding.txt";
+
+/// The report in the forms that people read: name and content. The tickets tell the `finding` with this signature.
+pub(crate) fn renderings(
+    run: &str,
+    report: &Report,
+    header: &Header,
+    finding: Option<&str>,
+) -> [(String, String); 3] {
+    let mut focused = report.clone();
+    focused.findings.sort_by_key(|one| Some(one.signature.as_str()) != finding);
+    let mut export = export(run, &focused, header);
     export.origin.bundle = Some(BUNDLE.into());
     [
         ("report.md".to_owned(), export.markdown()),
@@ -54,7 +64,13 @@ pub(crate) fn texts(prepared: &Prepared) -> Vec<(String, Vec<u8>)> {
     let versions =
         json!({"evidence": tool(), "run": header["versions"], "history_format": header["format"]});
     let mut texts = vec![("README.txt".to_owned(), readme(prepared))];
-    texts.extend(renderings(&prepared.id, &prepared.report, &prepared.history.header));
+    let finding = prepared
+        .focus
+        .as_ref()
+        .and_then(|one| one.finding(&prepared.report))
+        .map(|one| one.signature.as_str());
+    texts.extend(renderings(&prepared.id, &prepared.report, &prepared.history.header, finding));
+    texts.extend(finding.map(|signature| (FINDING.to_owned(), format!("{signature}\n"))));
     texts.extend([
         ("reproduce.txt".to_owned(), reproduce(prepared)),
         ("plan.json".to_owned(), pretty(&prepared.plan)),
@@ -160,18 +176,20 @@ fn readme(prepared: &Prepared) -> String {
         out,
         "
 This is the evidence of run {}, made by {}.
+{about}
 It holds every operation of every client, every response, and every fault. In the history an
 operation is invoked and ends as ok (it happened), fail (it did not) or info (it timed out, or
 its outcome is unknown for another reason).
 {redacted}
 
+{originals}
 report.html      everything in one page; opens in any browser, without network
-report.md        a summary for a ticket (report.jira.txt: in Jira's markup)
+report.md        the ticket for the finding in finding.txt (report.jira.txt: in Jira's markup)
 report.json      the checker's report as data
 history.jsonl    all {} events, one per line
 {shrunk}reproduce.txt    commands: check again, run again, inspect the damage
 plan.json        the plan; seed.txt, schedule.json, versions.json, config.json: its parts
-logs/            what the brokers logged within two seconds of the anomaly
+logs/            what the brokers logged; of 20,000 lines or more, those around the finding
 nodes/           the brokers' configurations
 manifest.json    a SHA-256 of every file, and what was concluded
 
@@ -182,6 +200,8 @@ the sha256sum of each file with manifest.json.
         prepared.id,
         tool(),
         prepared.history.len(),
+        about = render::ABOUT,
+        originals = prepared.originals.explanation(),
     );
     out
 }

@@ -338,7 +338,9 @@ fn judge(v: &mut Verification, contents: &Contents, manifest: &Manifest, report:
     if report != Some(&json!(fresh)) {
         v.breach(REPORT, NOT_ITS_OWN);
     }
-    for (name, text) in texts::renderings(&manifest.run, &fresh, &history.header) {
+    let finding =
+        contents.get(texts::FINDING).and_then(|text| str::from_utf8(text).ok()).map(str::trim_end);
+    for (name, text) in texts::renderings(&manifest.run, &fresh, &history.header, finding) {
         if contents.get(&name).is_none_or(|stored| stored != text.as_bytes()) {
             v.breach(name, NOT_ITS_OWN);
         }

@@ -26,6 +26,8 @@ pub enum Testimony {
         /// The end of its standard error.
         output: Vec<String>,
     },
+    /// The requests and batches of one case.
+    Trace(Box<crate::trace::Trace>),
 }
 
 /// How a client's calls differ from its traffic.

@@ -1,8 +1,10 @@
 //! Kafka's record batches, as they travel in Produce requests and Fetch responses.
 
 mod codec;
+mod header;
 
 pub use codec::{compressed, expanded};
+pub use header::Header;
 pub use kafka_protocol::records::{Record, TimestampType};
 
 use bytes::{Buf, Bytes};

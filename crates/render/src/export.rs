@@ -12,6 +12,7 @@ pub struct Export<'r> {
     pub(crate) report: Cow<'r, Report>,
     /// What the header says, to which the caller adds the names of the run and its evidence.
     pub origin: Origin,
+    setup: crate::setup::Rows,
 }
 
 impl<'r> Export<'r> {
@@ -24,12 +25,20 @@ impl<'r> Export<'r> {
     pub fn through(filter: &Filter, report: &'r Report, header: &Header) -> Self {
         let mut header = header.clone();
         filter.header(&mut header);
-        Export { report: filter.report(report), origin: Origin::in_header(&header) }
+        Export {
+            report: filter.report(report),
+            origin: Origin::in_header(&header),
+            setup: crate::setup::rows(&header),
+        }
     }
 
     /// The same with its own copy of the report.
     pub fn into_owned(self) -> Export<'static> {
-        Export { report: Cow::Owned(self.report.into_owned()), origin: self.origin }
+        Export {
+            report: Cow::Owned(self.report.into_owned()),
+            origin: self.origin,
+            setup: self.setup,
+        }
     }
 
     /// One line of less than 80 characters: what broke, and after which fault and why, as far as there is room.
@@ -39,12 +48,12 @@ impl<'r> Export<'r> {
 
     /// A ticket in Markdown.
     pub fn markdown(&self) -> String {
-        crate::markdown::markdown(&self.report, &self.origin)
+        crate::markdown::markdown(&self.report, &self.origin, &self.setup)
     }
 
     /// A ticket in Jira's wiki markup.
     pub fn jira(&self) -> String {
-        crate::jira::jira(&self.report, &self.origin)
+        crate::jira::jira(&self.report, &self.origin, &self.setup)
     }
 
     /// JUnit XML.

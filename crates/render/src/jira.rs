@@ -2,13 +2,13 @@
 
 use super::origin::Origin;
 use super::plain;
+use super::setup::Rows;
 use super::ticket::{Block, fit};
 use perjury_report::report::Report;
-use perjury_report::words;
 
 /// The report in Jira's wiki markup, at most 60 lines, ending with a newline.
-pub(crate) fn jira(report: &Report, origin: &Origin) -> String {
-    fit(report, origin, block)
+pub(crate) fn jira(report: &Report, origin: &Origin, setup: &Rows) -> String {
+    fit(report, origin, setup, block)
 }
 
 fn block(block: &Block) -> Vec<String> {
@@ -16,19 +16,15 @@ fn block(block: &Block) -> Vec<String> {
     match block {
         Block::Title(title) => return vec![format!("h2. {}", escape(title))],
         Block::Answer(text) => lines.push(format!("bq. {}", escape(text))),
-        Block::Point(word, text) => lines.push(format!("*{word}:* {}", escape(text))),
+        Block::Points(all) => {
+            lines.extend(all.iter().map(|(word, text)| format!("*{word}:* {}", escape(text))))
+        }
+        Block::Remark(text) => lines.push((*text).to_owned()),
         Block::Story(sentences) => {
             lines.extend(sentences.iter().map(|text| format!("# {}", escape(text))));
         }
         // Jira draws none.
         Block::Diagram(_) => return Vec::new(),
-        Block::Chain(chain) => {
-            lines.push("||time||event||".to_owned());
-            lines.extend(chain.iter().map(|link| {
-                let at = link.time.map_or_else(|| " ".to_owned(), words::seconds);
-                format!("|{at}|{}|", escape(&link.text))
-            }));
-        }
         Block::Table(rows) => {
             // An empty cell would be read as the start of a heading cell.
             let shown = |value: &str| if value.is_empty() { " ".to_owned() } else { escape(value) };
@@ -39,12 +35,12 @@ fn block(block: &Block) -> Vec<String> {
             lines.extend(literal.iter().map(|l| plain(l).replace("{noformat}", "(noformat)")));
             lines.push("{noformat}".to_owned());
         }
-        Block::Evidence(file, sha256) => {
+        Block::Evidence(file, sha256, contents) => {
             let hash =
                 sha256.as_ref().map_or_else(String::new, |hash| format!(" (SHA-256 {hash})"));
             let file = escape(file);
             lines.push(format!(
-                "*Evidence:* {file}{hash} holds every operation and the whole report. Check it with {{{{perjury verify {file}}}}}."
+                "*Evidence:* {file}{hash} holds {contents}. Check it with {{{{perjury verify {file}}}}}."
             ));
         }
     }

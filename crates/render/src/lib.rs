@@ -19,6 +19,7 @@ mod markdown;
 mod origin;
 mod sarif;
 mod sequence;
+mod setup;
 mod subject;
 mod text;
 mod ticket;
@@ -35,6 +36,7 @@ pub use kcat::kcat;
 pub use origin::Origin;
 pub use subject::signature;
 pub use text::{figures, text};
+pub use ticket::ABOUT;
 
 use perjury_report::phrases::follows;
 use perjury_report::report::{Anomaly, Judgement, Report};

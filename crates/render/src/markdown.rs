@@ -3,13 +3,14 @@
 use super::origin::Origin;
 use super::plain;
 use super::sequence::sequence;
+use super::setup::Rows;
 use super::ticket::{Block, fit};
+use perjury_report::catalogue::published::PUBLISHED;
 use perjury_report::report::Report;
-use perjury_report::words;
 
 /// The report as Markdown, at most 60 lines, ending with a newline.
-pub(crate) fn markdown(report: &Report, origin: &Origin) -> String {
-    fit(report, origin, block)
+pub(crate) fn markdown(report: &Report, origin: &Origin, setup: &Rows) -> String {
+    fit(report, origin, setup, block)
 }
 
 fn block(block: &Block) -> Vec<String> {
@@ -17,7 +18,10 @@ fn block(block: &Block) -> Vec<String> {
     match block {
         Block::Title(title) => return vec![format!("## {}", escape(title))],
         Block::Answer(text) => lines.push(format!("> {}", escape(text))),
-        Block::Point(word, text) => lines.push(format!("**{word}:** {}", escape(text))),
+        Block::Points(all) => {
+            lines.extend(all.iter().map(|(word, text)| format!("- **{word}:** {}", escape(text))))
+        }
+        Block::Remark(text) => lines.push((*text).to_owned()),
         Block::Story(sentences) => {
             let numbered = sentences.iter().enumerate();
             lines.extend(numbered.map(|(i, text)| format!("{}. {}", i + 1, escape(text))));
@@ -26,13 +30,6 @@ fn block(block: &Block) -> Vec<String> {
             lines.push("```mermaid".to_owned());
             lines.extend(sequence(finding));
             lines.push("```".to_owned());
-        }
-        Block::Chain(chain) => {
-            lines.extend(["| time | event |", "|--:|---|"].map(str::to_owned));
-            lines.extend(chain.iter().map(|link| {
-                let at = link.time.map_or_else(String::new, words::seconds);
-                format!("| {at} | {} |", escape(&link.text))
-            }));
         }
         Block::Table(rows) => {
             lines.extend(["| | |".to_owned(), "|---|---|".to_owned()]);
@@ -45,11 +42,11 @@ fn block(block: &Block) -> Vec<String> {
             lines.extend(literal.iter().map(|line| plain(line).replace("```", "'''")));
             lines.push("```".to_owned());
         }
-        Block::Evidence(file, sha256) => {
+        Block::Evidence(file, sha256, contents) => {
             let hash =
                 sha256.as_ref().map_or_else(String::new, |hash| format!(" (SHA-256 `{hash}`)"));
             lines.push(format!(
-                "**Evidence:** `{file}`{hash} holds every operation and the whole report. Check it with `perjury verify {file}`."
+                "**Evidence:** `{file}`{hash} holds {contents}. Check it with `perjury verify {file}`."
             ));
         }
     }
@@ -85,6 +82,10 @@ fn escape(text: &str) -> String {
 
 /// Whether the word may name a person, an issue, a pull request or an address.
 fn links(word: &str) -> bool {
+    // The catalogue's own addresses stay links, except where GitHub would tell the other issue of every such ticket.
+    if PUBLISHED.iter().any(|bug| bug.link == word && !word.contains("github.com")) {
+        return false;
+    }
     let word = word.to_ascii_lowercase();
     let numbers = |sign: &str| {
         word.split(sign).skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))

@@ -1,5 +1,8 @@
 //! Details of the run that a ticket needs and a report does not contain.
 
+/// The version of a cluster that does not tell its own.
+const UNKNOWN: &str = "unknown";
+
 /// The run that a report describes. Absent fields are omitted from the text.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Origin {
@@ -32,7 +35,9 @@ impl Origin {
         };
         let cluster = &header.cluster;
         let named = cluster["driver"].as_str().map(|driver| {
-            let version = cluster["version"].as_str().map(|v| format!(" {v}"));
+            let version =
+                cluster["version"].as_str().filter(|v| *v != UNKNOWN).map(|v| format!(" {v}"));
+            let driver = if driver == "attach" { "a running cluster" } else { driver };
             let bugs: Vec<String> =
                 cluster["bugs"].as_array().into_iter().flatten().map(text).collect();
             let bugs =
@@ -59,7 +64,12 @@ impl Origin {
 
     /// The versions in one line; empty when none is known.
     pub(crate) fn versions_line(&self) -> String {
-        let all: Vec<String> = self.versions.iter().map(|(n, v)| format!("{n} {v}")).collect();
+        let all: Vec<String> = self
+            .versions
+            .iter()
+            .filter(|(_, v)| v != UNKNOWN)
+            .map(|(n, v)| format!("{n} {v}"))
+            .collect();
         all.join(", ")
     }
 }

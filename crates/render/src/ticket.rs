@@ -2,12 +2,14 @@
 //! was expected, what happened, why, event by event, what the brokers logged, and how to reproduce it. At most 60 lines.
 
 use super::origin::Origin;
+use super::setup::Rows;
 use super::subject::{Subject, counted, title};
-use super::{Named, application, claims, folded, inert, is_harmless, paragraph};
+use super::{Named, application, claims, folded, inert, is_harmless};
 use perjury_report::catalogue;
 use perjury_report::finding::{Finding, Link, Step};
-use perjury_report::harm;
+use perjury_report::harm::{self, Harm};
 use perjury_report::ledger::Fates;
+use perjury_report::party::AtFault;
 use perjury_report::phrases::{self, configuration, counted_cases, follows, place, qualified};
 use perjury_report::report::{Judgement, Report, Verdict};
 use perjury_report::words;
@@ -16,10 +18,14 @@ use perjury_report::words;
 const LINES_MAX: usize = 60;
 /// A chain with more events loses those that decide nothing.
 const EVENTS_MAX: usize = 8;
-const LOG_LINES_MAX: usize = 3;
+const LOG_LINES_MAX: usize = 4;
+const BATCH_LINES_MAX: usize = 12;
 const LOG_CHARS_MAX: usize = 240;
 /// How many consequences and other findings are named.
 const NAMED_MAX: usize = 4;
+
+/// What Perjury is, for a reader who has never heard of it.
+pub const ABOUT: &str = "Perjury, which wrote this, is a Jepsen-style test tool: it injects faults while clients write and read, and checks what they saw.";
 
 /// A part of a ticket. Texts are plain: a markup escapes them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,20 +34,20 @@ pub(crate) enum Block {
     Title(String),
     /// Sentences that stand out.
     Answer(String),
-    /// A label with its text.
-    Point(&'static str, String),
+    /// Labels with their texts.
+    Points(Rows),
+    /// A sentence of Perjury's own.
+    Remark(&'static str),
     /// Numbered sentences.
     Story(Vec<String>),
     /// What led to it, as a diagram.
     Diagram(Finding),
-    /// The same event by event.
-    Chain(Vec<Link>),
     /// Names and values.
     Table(Vec<(&'static str, String)>),
     /// Verbatim lines under a sentence.
     Literally(&'static str, Vec<String>),
-    /// The evidence: its file name, and its SHA-256 where it is known. Whether it gets attached is not known yet.
-    Evidence(String, Option<String>),
+    /// The evidence: its file name, its SHA-256 where it is known, and what it holds. Whether it gets attached is not known yet.
+    Evidence(String, Option<String>, String),
 }
 
 /// How much of a finding's chain is shown.
@@ -56,22 +62,32 @@ struct Room {
 pub(crate) fn fit(
     report: &Report,
     origin: &Origin,
+    setup: &Rows,
     write: impl Fn(&Block) -> Vec<String>,
 ) -> String {
     let (whole, report) = (report, &*harm::first_only(report));
     let subject = Subject::of(report);
-    let chain = subject.and_then(|subject| subject.finding).map_or(&[][..], |f| &f.chain);
-    let decisive = ranks(chain).iter().filter(|rank| **rank < Rank::Other).count().min(LINES_MAX);
+    let finding = subject.and_then(|subject| subject.finding);
+    let harm = finding.and_then(|one| Harm::of(report, one)).unwrap_or_default();
+    let chain = finding.map_or(&[][..], |f| &f.chain);
+    // Requests were chosen because they decide.
+    let decisive = ranks(chain)
+        .iter()
+        .filter(|rank| harm.captured || **rank < Rank::Other)
+        .count()
+        .min(LINES_MAX);
     let room = |has_logs, has_diagram| move |events| Room { events, has_logs, has_diagram };
     let fewer = || (decisive..=EVENTS_MAX.max(decisive)).rev();
-    // The table repeats what the logs and the diagram say, so they go before any decisive event does.
+    // The steps repeat what the diagram and the logs say, so those go before any decisive step does.
     let rooms = (fewer().map(room(true, true)))
-        .chain(fewer().map(room(false, true)))
+        .chain(fewer().map(room(true, false)))
         .chain(fewer().map(room(false, false)))
         .chain((0..decisive).rev().map(room(false, false)));
+    let (first, last) = (opening(report, whole, subject), closing(report, origin, setup, &harm));
     let mut lines = Vec::new();
     for room in rooms {
-        lines = blocks(report, whole, origin, subject, room).iter().flat_map(&write).collect();
+        let proof = finding.map(|finding| proof(finding, &harm, room)).unwrap_or_default();
+        lines = first.iter().chain(&proof).chain(&last).flat_map(&write).collect();
         if lines.len() <= LINES_MAX {
             break;
         }
@@ -80,73 +96,100 @@ pub(crate) fn fit(
     inert(&(lines.join("\n") + "\n"))
 }
 
-/// `report` is the part of the `whole` that the ticket tells.
-fn blocks(
-    report: &Report,
-    whole: &Report,
-    origin: &Origin,
-    subject: Option<Subject<'_>>,
-    room: Room,
-) -> Vec<Block> {
+/// All before the proof. `report` is the part of the `whole` that the ticket tells.
+fn opening(report: &Report, whole: &Report, subject: Option<Subject<'_>>) -> Vec<Block> {
     let is_alone = report.findings.len() == whole.findings.len();
     let mut blocks = vec![Block::Title(title(report))];
-    blocks.extend(paragraph(report).map(|answer| {
-        let lead = lead(report, subject);
-        Block::Answer(if answer.contains(lead.trim_end()) { answer } else { lead + &answer })
+    blocks.extend(report.answer.as_ref().map(|answer| {
+        let (lead, harm) = (lead(report, subject), answer.records.clone());
+        Block::Answer(if harm.contains(lead.trim_end()) { harm } else { lead + &harm })
     }));
     let files: Vec<String> = report.files.iter().map(phrases::file).collect();
-    blocks.extend(
-        (!files.is_empty())
-            .then(|| Block::Point("Files", format!("{}.", words::clauses(&files, NAMED_MAX)))),
+    let mut points = Rows::from_iter(
+        (!files.is_empty()).then(|| ("Files", format!("{}.", words::clauses(&files, NAMED_MAX)))),
     );
     let fates = report
         .ledger
         .as_ref()
         .map(|ledger| ledger.fates)
         .filter(|f| f.acknowledged > 0 && is_alone);
+    // The answer has said so already if all are there.
+    let fates = fates.filter(|f| {
+        subject.is_none() || f.present < f.acknowledged || f.duplicated + f.reordered > 0
+    });
     let records = if report.is_of_application() {
         application::records(report)
     } else {
         fates.map(|fates| figures(report, fates))
     };
-    blocks.extend(records.map(|text| Block::Point("Records", text)));
-    match subject {
-        Some(subject) => {
-            told(report, subject, &mut blocks);
-            if let Some(finding) = subject.finding {
-                blocks.extend(
-                    perjury_report::party::AtFault::of(report, finding)
-                        .filter(|one| one.party.is_some())
-                        .map(|one| Block::Point("At fault", format!("{one}."))),
-                );
-                proof(finding, room, &mut blocks);
-            }
-            blocks.extend(
-                apart(whole, subject.name).map(|text| Block::Point("Other findings", text)),
-            );
-        }
-        None => blocks.push(Block::Story(report.story.iter().map(|s| s.text.clone()).collect())),
+    points.extend(records.map(|text| ("Records", text)));
+    points.extend(subject.into_iter().flat_map(|subject| told(report, subject)));
+    if let Some(finding) = subject.and_then(|subject| subject.finding) {
+        let why = Vec::from_iter([&finding.why].into_iter().chain(&finding.missing).cloned());
+        points.extend(is_examined(finding).then(|| ("Cause", why.join(" "))));
+        points.extend(
+            AtFault::of(report, finding)
+                .filter(|one| one.party.is_some())
+                .map(|one| ("At fault", format!("{one}."))),
+        );
     }
-    blocks.push(Block::Table(settings(report, origin)));
+    if let Some(answer) = &report.answer {
+        points.extend(answer.remedy.clone().map(|text| ("Remedy", text)));
+        // Every fault causes an outage, which says nothing about a finding.
+        points.extend(
+            answer
+                .availability
+                .clone()
+                .filter(|_| subject.is_none())
+                .map(|text| ("Availability", text)),
+        );
+    }
+    points.extend(
+        subject.and_then(|subject| apart(whole, subject.name)).map(|text| ("Other findings", text)),
+    );
+    blocks.extend((!points.is_empty()).then_some(Block::Points(points)));
+    blocks.extend(
+        subject
+            .is_none()
+            .then(|| Block::Story(report.story.iter().map(|s| s.text.clone()).collect())),
+    );
+    blocks
+}
+
+/// All after the proof.
+fn closing(report: &Report, origin: &Origin, setup: &Rows, harm: &Harm) -> Vec<Block> {
+    let mut blocks = vec![Block::Table(settings(report, origin, setup))];
+    let place = origin.bundle.as_ref().or(origin.run.as_ref()).filter(|_| origin.seed.is_some());
+    let again = origin
+        .command
+        .clone()
+        .filter(|command| command.starts_with("perjury run "))
+        .or(place.map(|place| format!("perjury replay {place}")));
     if report.is_of_application() {
         blocks.extend(trial_again(report, origin));
         blocks.extend(
             application::program(report).map(|lines| Block::Literally("The program:", lines)),
         );
+    } else {
+        blocks.extend(again.map(|command| {
+            Block::Literally("Repeat the run with the same operations and faults:", vec![command])
+        }));
     }
-    let again = match (&origin.command, &origin.bundle) {
-        _ if report.is_of_application() => Vec::new(),
-        (Some(command), _) if command.starts_with("perjury run ") => vec![command.clone()],
-        (None, Some(bundle)) if origin.seed.is_some() => vec![format!("perjury replay {bundle}")],
-        _ => Vec::new(),
-    };
-    if !again.is_empty() {
-        let sentence = "Repeat the run with the same operations and faults:";
-        blocks.push(Block::Literally(sentence, again));
-    }
-    if let Some(bundle) = &origin.bundle {
-        blocks.push(Block::Evidence(bundle.clone(), origin.bundle_sha256.clone()));
-    }
+    blocks.push(Block::Remark(ABOUT));
+    let segments = (!harm.segments.is_empty()).then_some("the segments for kafka-dump-log");
+    let contents = [
+        segments,
+        harm.captured.then_some("the requests for Wireshark"),
+        Some("every operation"),
+        Some("the whole report"),
+    ];
+    let contents = words::list(&Vec::from_iter(contents.into_iter().flatten()));
+    blocks.extend(
+        origin
+            .bundle
+            .clone()
+            .map(|bundle| Block::Evidence(bundle, origin.bundle_sha256.clone(), contents)),
+    );
     blocks
 }
 
@@ -208,13 +251,12 @@ fn figures(report: &Report, fates: Fates) -> String {
 }
 
 /// What was expected and what happened, with its consequences.
-fn told(report: &Report, Subject { name, anomaly, .. }: Subject<'_>, blocks: &mut Vec<Block>) {
+fn told(report: &Report, Subject { name, anomaly, .. }: Subject<'_>) -> Rows {
     let label = match anomaly.judgement {
         Judgement::Violation => "Expected",
         Judgement::Allowed => "Allowed",
         Judgement::Unspecified => "Not promised",
     };
-    blocks.push(Block::Point(label, anomaly.rule.clone()));
     let mut happened = Vec::from_iter(anomaly.examples.first().map(|e| e.sentence.clone()));
     let all = counted(report, name, anomaly);
     if let Some(entry) = catalogue::entry(name).filter(|e| {
@@ -228,7 +270,7 @@ fn told(report: &Report, Subject { name, anomaly, .. }: Subject<'_>, blocks: &mu
     let mut consequences = report.by_severity();
     consequences.retain(|(other, a)| follows(report, name, other) && !is_harmless(a));
     happened.extend(listed(report, &consequences).map(|all| format!("Consequences: {all}")));
-    blocks.push(Block::Point("Happened", happened.join(" ")));
+    vec![(label, anomaly.rule.clone()), ("Happened", happened.join(" "))]
 }
 
 /// The broken promises that do not follow from this one.
@@ -252,36 +294,53 @@ fn listed(report: &Report, anomalies: &[Named<'_>]) -> Option<String> {
     (!all.is_empty()).then(|| format!("{}.", words::clauses(&all, NAMED_MAX)))
 }
 
-/// The cause, and the events that prove it.
-fn proof(finding: &Finding, room: Room, blocks: &mut Vec<Block>) {
-    if [catalogue::brokers::BROKER_EXCEPTION.name, catalogue::clients::CLIENT_CRASH.name]
+fn is_stack_trace(finding: &Finding) -> bool {
+    [catalogue::brokers::BROKER_EXCEPTION.name, catalogue::clients::CLIENT_CRASH.name]
         .contains(&&*finding.anomaly)
-    {
+}
+
+/// Whether its cause was sought.
+fn is_examined(finding: &Finding) -> bool {
+    !is_stack_trace(finding) && (finding.cause.is_some() || !finding.missing.is_empty())
+}
+
+/// The steps, and what the brokers have of them.
+fn proof(finding: &Finding, harm: &Harm, room: Room) -> Vec<Block> {
+    if is_stack_trace(finding) {
         let trace =
             finding.chain.iter().filter_map(|link| link.line.as_deref()).flat_map(str::lines);
         let lines =
             trace.take(EVENTS_MAX).map(|line| line.trim().chars().take(LOG_CHARS_MAX).collect());
-        return blocks.push(Block::Literally("From the log:", lines.collect()));
+        return vec![Block::Literally("From the log:", lines.collect())];
     }
-    if finding.cause.is_none() && finding.missing.is_empty() {
-        return;
-    }
-    let why = [finding.why.clone()].into_iter().chain(finding.missing.iter().cloned());
-    blocks.push(Block::Point("Cause", why.collect::<Vec<_>>().join(" ")));
-    if finding.cause.is_none() && finding.chain.iter().all(|link| link.process.is_none()) {
-        return;
+    if !is_examined(finding)
+        || (finding.cause.is_none() && finding.chain.iter().all(|link| link.process.is_none()))
+    {
+        return Vec::new();
     }
     let chain = cut(&finding.chain, room.events);
-    let said: Vec<String> = chain.iter().filter_map(logged).take(LOG_LINES_MAX).collect();
-    if room.has_diagram {
-        blocks.push(Block::Diagram(Finding { chain: chain.clone(), ..finding.clone() }));
-    }
-    if !chain.is_empty() {
-        blocks.push(Block::Chain(chain));
-    }
-    if room.has_logs && !said.is_empty() {
-        blocks.push(Block::Literally("From the logs:", said));
-    }
+    let step = |link: &Link| {
+        link.time.map(|time| format!("{}: ", words::seconds(time))).unwrap_or_default() + &link.text
+    };
+    let said = Vec::from_iter(chain.iter().filter_map(logged).take(LOG_LINES_MAX));
+    let batches = harm.segments.iter().flat_map(|dump| {
+        [format!("{}:", dump.place())]
+            .into_iter()
+            .chain(dump.lines.iter().map(|line| format!("  {line}")))
+    });
+    let all = [
+        room.has_diagram
+            .then(|| Block::Diagram(Finding { chain: chain.clone(), ..finding.clone() })),
+        (!chain.is_empty()).then(|| Block::Story(chain.iter().map(step).collect())),
+        (!harm.segments.is_empty()).then(|| {
+            Block::Literally(
+                "From the segments, at the end of the run:",
+                batches.take(BATCH_LINES_MAX).collect(),
+            )
+        }),
+        (room.has_logs && !said.is_empty()).then_some(Block::Literally("From the logs:", said)),
+    ];
+    all.into_iter().flatten().collect()
 }
 
 /// How much an event is needed, the most needed first.
@@ -318,14 +377,21 @@ fn cut(chain: &[Link], events: usize) -> Vec<Link> {
 
 /// What a broker or a client wrote into its log, after its number.
 fn logged(link: &Link) -> Option<String> {
-    let line: String = link.line.as_ref()?.chars().take(LOG_CHARS_MAX).collect();
+    let whole = Vec::from_iter(link.line.as_ref()?.chars());
+    // Kafka's long lines have their offsets and replicas late.
+    let line = String::from_iter(
+        whole
+            .iter()
+            .take(2 * LOG_CHARS_MAX)
+            .chain((whole.len() > 2 * LOG_CHARS_MAX).then_some(&'…')),
+    );
     let who = link.node.map(|node| format!("broker {node}: "));
     let who = who.or_else(|| link.process.map(|process| format!("client {process}: ")));
     Some(who.unwrap_or_default() + &line)
 }
 
 /// What took part, and how it was set.
-fn settings(report: &Report, origin: &Origin) -> Vec<(&'static str, String)> {
+fn settings(report: &Report, origin: &Origin, setup: &Rows) -> Rows {
     if report.is_of_application() {
         let trials = report.story.iter().map(|sentence| sentence.text.as_str());
         let trials =
@@ -349,7 +415,9 @@ fn settings(report: &Report, origin: &Origin) -> Vec<(&'static str, String)> {
     };
     let done = origin.seed.map_or(done.clone(), |seed| format!("{done}, seed {seed}"));
     let mut links = report.findings.iter().flat_map(|finding| &finding.chain);
-    let of_client = links.any(|link| link.step == Step::ProducerEpoch) && !origin.client.is_empty();
+    let of_client = links.any(|link| link.step == Step::ProducerEpoch)
+        && !origin.client.is_empty()
+        && !setup.iter().any(|(_, text)| text.contains("message.timeout.ms"));
     let listed = [
         ("cluster", origin.cluster.clone()),
         ("settings", of_kafka.then(|| configuration(&report.contract.config))),
@@ -357,10 +425,15 @@ fn settings(report: &Report, origin: &Origin) -> Vec<(&'static str, String)> {
         ("versions", Some(origin.versions_line()).filter(|versions| !versions.is_empty())),
         ("run", Some(done)),
         ("verdict", Some(report.verdict.to_string())),
-        ("claims", claims::holding(report)),
+        // Perjury's own recorder vouches for all of them.
+        ("claims", claims::holding(report).filter(|_| origin.seed.is_none())),
         ("not known", Some(report.reasons.join(", ")).filter(|reasons| !reasons.is_empty())),
     ];
-    listed.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+    listed
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, value?)))
+        .chain(setup.iter().cloned())
+        .collect()
 }
 
 /// The kinds of faults that were injected.

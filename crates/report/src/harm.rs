@@ -50,6 +50,35 @@ pub struct Harm {
     /// Whose fault it is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at_fault: Option<AtFault>,
+    /// The batches of its first case, as the brokers had stored them when the run ended.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub segments: Vec<Dump>,
+    /// Whether its steps come from a capture of the requests.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub captured: bool,
+}
+
+/// Some batches of the replicas that agree on them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dump {
+    /// The topic-partition.
+    pub key: String,
+    /// Those replicas.
+    pub brokers: Vec<i32>,
+    /// One for each batch, with some of the fields that `kafka-dump-log` prints.
+    pub lines: Vec<String>,
+}
+
+impl Dump {
+    /// Such as "orders-1 on brokers 1 and 2".
+    pub fn place(&self) -> String {
+        format!(
+            "{} on broker{} {}",
+            self.key,
+            if self.brokers.len() == 1 { "" } else { "s" },
+            words::list(&self.brokers)
+        )
+    }
 }
 
 impl Harm {

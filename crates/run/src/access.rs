@@ -140,6 +140,8 @@ impl Settings {
             budget: _,
             partitions: _,
             like_topic: _,
+            topic_set: _,
+            transaction_mix: _,
             replication_factor: _,
             min_insync_replicas: _,
             unclean_leader_election: _,

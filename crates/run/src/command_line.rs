@@ -2,10 +2,9 @@
 
 use crate::clusters::{Author, Clusters};
 use crate::plan::RunPlan;
-use crate::settings::Settings;
+use crate::settings::{Network, Settings};
 use crate::values::{Clients, Pair, Span};
 use clap::{Args as _, Command};
-use perjury_cluster::FaultSettings;
 use perjury_worker::plan::Inherited;
 use serde_json::{Value, json};
 
@@ -38,6 +37,11 @@ pub fn command_line(plan: &RunPlan, clusters: &Clusters) -> Option<String> {
             settings = fewer;
         }
     }
+    // Without the proxy, the new run would have no capture of its requests.
+    let place = plan.cluster.placement;
+    if place.proxy && !crate::defaults::placement(&plan.cluster, &plan.worker).proxy {
+        settings.network = Some(if place.namespaces { Network::Both } else { Network::Proxy });
+    }
     let mut words = vec!["perjury".to_owned(), "run".to_owned()];
     words.extend(settings.words());
     words.extend([
@@ -55,7 +59,11 @@ fn portable(plan: &RunPlan) -> RunPlan {
     let mut plan = plan.clone();
     plan.cluster.placement = perjury_cluster::Placement::default();
     plan.name_topic("");
+    if plan.worker.schedule.is_empty() {
+        plan.worker.targets.clear();
+    }
     // These are no settings.
+    plan.worker.schedule.iter_mut().for_each(|one| one.fault = 0);
     plan.check_options.clear();
     plan.survey = false;
     plan.sources.clear();
@@ -77,7 +85,7 @@ fn settings_of(plan: &RunPlan) -> Settings {
     let span = |ms: u64| Some(Span::of_millis(ms));
     let budget =
         |(name, ms): (&String, &u64)| Pair { key: name.clone(), value: ms.to_string().into() };
-    let mut settings = Settings {
+    let settings = Settings {
         cluster: Some(cluster.described_as.as_ref().unwrap_or(&cluster.driver).clone()),
         cluster_version: cluster.version.clone(),
         upgrade_to: cluster.upgrade_to.clone(),
@@ -98,7 +106,9 @@ fn settings_of(plan: &RunPlan) -> Settings {
         workload: Some(worker.workload),
         nemesis_interval: span(worker.nemesis_interval_ms),
         fault_duration: span(worker.fault_duration_ms),
-        fault_set: Some(strengths(&worker.fault_settings)),
+        fault_set: Some(unusual(&worker.fault_settings)),
+        transaction_mix: Some(unusual(&worker.transaction_mix)),
+        topic_set: topic.like.is_none().then(|| Pair::all(&topic.configs)),
         disarm: Some(worker.disarmed),
         time_limit: span(worker.time_limit_ms),
         fail_fast: Some(plan.fail_fast),
@@ -130,6 +140,10 @@ fn settings_of(plan: &RunPlan) -> Settings {
         send_timeout: span(client.send_timeout_ms),
         ..Settings::default()
     };
+    with_faults(settings, plan)
+}
+
+fn with_faults(mut settings: Settings, RunPlan { cluster, worker, .. }: &RunPlan) -> Settings {
     let mut seeded = worker.clone();
     seeded.schedule_faults();
     if seeded.schedule == worker.schedule && cluster.upgrade_to.is_none() {
@@ -142,9 +156,9 @@ fn settings_of(plan: &RunPlan) -> Settings {
     settings
 }
 
-/// How strong faults are, where that is not as usual.
-fn strengths(settings: &FaultSettings) -> Vec<Pair> {
-    let (given, usual) = (json!(settings), json!(FaultSettings::default()));
+/// The fields that do not have their defaults.
+fn unusual<T: serde::Serialize + Default>(settings: &T) -> Vec<Pair> {
+    let (given, usual) = (json!(settings), json!(T::default()));
     let changed = given.as_object().into_iter().flatten().filter(|(key, v)| usual[key] != **v);
     changed.map(|(key, value)| Pair { key: key.clone(), value: text(value).into() }).collect()
 }

@@ -15,6 +15,7 @@ use crate::plan::RunPlan;
 use crate::preflight::{admit, prepare};
 use crate::stop::Stop;
 use crate::topics;
+use crate::trace::Sources;
 use crate::watch::Watcher;
 use chrono::Utc;
 use perjury_checker::{Report, Verdict};
@@ -193,7 +194,8 @@ pub(crate) async fn execute(
         return Err(error);
     }
     let cut = stop.early.is_cancelled().then_some(Interruption::Interrupted);
-    finish(plan, dir.clone(), cut, check_config, start.origin.elapsed().as_millis(), console).await
+    finish(plan, dir.clone(), None, cut, check_config, start.origin.elapsed().as_millis(), console)
+        .await
 }
 
 /// Records and judges runs that go on side by side. They use the cluster in `kept` if there is one, and leave theirs there if it is
@@ -257,8 +259,10 @@ async fn judge_all(
     let recorded_ms = began.elapsed().as_millis();
     for (run, cut) in runs {
         let cut = close_history(&run.recorder, cut, console).await?;
+        let sources = Some(Sources::of(run.plan, cluster.driver().as_ref()));
         let finished =
-            finish(run.plan, run.dir.clone(), cut, check_config, recorded_ms, console).await;
+            finish(run.plan, run.dir.clone(), sources, cut, check_config, recorded_ms, console)
+                .await;
         if let Ok(Finished { dir, report, .. }) = &finished {
             topics::clear(run.plan, dir, (&bootstrap, probe.as_ref()), report.verdict, console)
                 .await;
@@ -368,6 +372,7 @@ async fn close_history(
 async fn finish(
     plan: &RunPlan,
     dir: RunDir,
+    sources: Option<Sources>,
     cut: Option<Interruption>,
     check_config: &CheckConfig,
     recorded_ms: u128,
@@ -380,7 +385,15 @@ async fn finish(
     console.progress(&Phase::named("checking the history"));
     let checking = Instant::now();
     let (place, judge) = (dir.clone(), check_config.clone());
-    let judged = tokio::task::spawn_blocking(move || judge_run(&place, &judge, limit));
+    let judged = tokio::task::spawn_blocking(move || {
+        let report = judge_run(&place, &judge, limit)?;
+        crate::trace::discard_capture_unless_needed(&place, &report);
+        let traced = sources.map_or(Ok(false), |all| all.trace(&place, &report));
+        let traced = traced.inspect_err(
+            |error| tracing::warn!(%error, "the findings will lack their requests and segments"),
+        );
+        if traced.unwrap_or(false) { judge_run(&place, &judge, limit) } else { Ok(report) }
+    });
     let mut report = judged.await??;
     if let Some(cut) = &cut {
         report = with_reason(report, cut.code(), &cut.to_string());

@@ -11,6 +11,13 @@ use perjury_worker::driver::ClientDriver;
 use serde_json::json;
 use std::collections::BTreeMap;
 
+/// What Perjury sets by itself, and the plan therefore lacks. None of it is private.
+fn presets(plan: &RunPlan) -> serde_json::Value {
+    let mut brokers = perjury_cluster::drivers::kafka::presets(plan.cluster.nodes as usize);
+    brokers.retain(|name, _| plan.cluster.driver == "kafka" && !name.contains("listener"));
+    json!({"brokers": brokers, "topic": plan.worker.topic_presets(), "clients": plan.worker.client_presets()})
+}
+
 pub(crate) fn header(
     plan: &RunPlan,
     started: chrono::DateTime<Utc>,
@@ -65,6 +72,7 @@ pub(crate) fn header(
         ..Header::default()
     }
     .claiming(plan.claims());
+    header.other.insert("presets".into(), presets(plan));
     if plan.lasting_topic().is_some() {
         // Two watches may share it by mistake.
         header.other[CLAIMS][Claim::AllProducers.as_str()] = false.into();

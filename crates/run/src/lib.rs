@@ -45,6 +45,7 @@ mod sources;
 mod stop;
 mod survey;
 mod topics;
+mod trace;
 mod values;
 pub mod watch;
 

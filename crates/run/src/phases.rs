@@ -9,7 +9,7 @@ use crate::plan::{RunPlan, Scenario};
 use crate::watch::Watcher;
 use crate::{attached, failover, forming, round};
 use futures::future::join_all;
-use perjury_cluster::proxy::{ClientId, wire::Wire};
+use perjury_cluster::proxy::ClientId;
 use perjury_cluster::{Cluster, ClusterNote, FormationError, TopicError};
 use perjury_history::note::{Observation, RunNote, RunPhase};
 use perjury_store::RunDir;
@@ -42,7 +42,7 @@ pub(crate) struct Run<'a> {
 /// What the runs that go on side by side share.
 struct Common<'a> {
     cluster: &'a Arc<Cluster>,
-    wire: &'a Arc<Wire>,
+    living: &'a Living,
     means: Means<'a>,
     current: Arc<CurrentFault>,
     /// Ends all clients and faults, on request or after the first violation.
@@ -61,7 +61,7 @@ pub(crate) async fn record(
 ) -> Vec<Option<Interruption>> {
     let common = Common {
         cluster: &living.cluster,
-        wire: &living.wire,
+        living,
         means,
         current: Arc::default(),
         early: means.stop.early.child_token(),
@@ -229,8 +229,13 @@ async fn set_up(
         && plan.watch.is_none()
         && !plan.worker.client.properties.expose().contains_key("client.id");
     Ok(Arc::new(Shared {
-        witness: is_witnessed
-            .then(|| Arc::new(Witness::new(common.wire.clone(), recorder.clone()))),
+        witness: is_witnessed.then(|| {
+            Arc::new(Witness::new(
+                common.living.wire.clone(),
+                recorder.clone(),
+                common.living.start.at.into(),
+            ))
+        }),
         driver: clients.clone(),
         time: shared.time.together(start_line),
         ..shared

@@ -13,8 +13,8 @@ use perjury_history::{Acks, IsolationLevel};
 use perjury_secrets::{is_reference, is_secret_name};
 use perjury_testbed::BrokerProperties;
 use perjury_worker::plan::{
-    Action, ClientSettings, FaultKind, Inherited, Shape, Target, TopicSettings, WorkerPlan,
-    Workload, burst, transaction_timeout_ms,
+    Action, ClientSettings, FaultKind, Inherited, Shape, Target, TopicSettings, TransactionMix,
+    WorkerPlan, Workload, burst, transaction_timeout_ms,
 };
 use perjury_worker::properties::{self, Gathered};
 use perjury_worker::schedule;
@@ -154,7 +154,7 @@ impl Settings {
             burst: self.burst.unwrap_or(burst()),
             key_dist: self.key_dist,
             transactions: self.transactions == Some(true),
-            transaction_mix: perjury_worker::plan::TransactionMix::default(),
+            transaction_mix: self.transaction_mix()?,
             time_limit_ms: Span(time_limit).millis(),
             recovery_limit_ms: millis(self.recovery_time_limit, timing.recovery),
             final_time_limit_ms: millis(self.final_time_limit, timing.last_reads),
@@ -339,6 +339,17 @@ impl Settings {
         let replicas = self.replication_factor.unwrap_or(i32::try_from(nodes.min(3)).unwrap_or(3));
         // What the brokers have for all topics is what this one is to have, too.
         let mut of_brokers = joined(&self.cluster_set);
+        let mut configs = match workload {
+            Workload::Compacted => compaction(&of_brokers)?,
+            _ => BTreeMap::new(),
+        };
+        for (name, value) in joined(&self.topic_set) {
+            // These decide the contract, so they have fields of their own.
+            let is_promise =
+                ["min.insync.replicas", "unclean.leader.election.enable"].contains(&name.as_str());
+            let table = if is_promise { &mut of_brokers } else { &mut configs };
+            table.insert(name, value);
+        }
         let name = "min.insync.replicas";
         let min_insync = taken(&mut of_brokers, &[name], name, self.min_insync_replicas)?;
         let name = "unclean.leader.election.enable";
@@ -369,10 +380,7 @@ impl Settings {
             replication_factor: replicas,
             min_insync_replicas: min_insync.unwrap_or(replicas / 2 + 1),
             unclean_leader_election: unclean == Some(true),
-            configs: match workload {
-                Workload::Compacted => compaction(&of_brokers)?,
-                _ => BTreeMap::new(),
-            },
+            configs,
         })
     }
 
@@ -393,6 +401,16 @@ impl Settings {
         pairs
             .and_then(|pairs| schedule::override_settings(&FaultSettings::default(), pairs))
             .map_err(|why| format!("fault_set: {why}"))
+    }
+
+    fn transaction_mix(&self) -> Result<TransactionMix, String> {
+        let given = self
+            .transaction_mix
+            .iter()
+            .flatten()
+            .map(|pair| schedule::parse_setting(&pair.expose()));
+        serde_json::from_value(serde_json::Value::Object(given.collect::<Result<_, _>>()?))
+            .map_err(|why| format!("transaction_mix: {why}"))
     }
 
     fn budgets(&self) -> Result<BTreeMap<String, u64>, String> {

@@ -63,7 +63,7 @@ pub struct Settings {
     #[arg(long, value_name = "VERSION", help_heading = CLUSTER)]
     pub upgrade_to: Option<String>,
     /// Number of nodes [default: 3; 1 for tansu; those of a layout].
-    #[arg(long, help_heading = CLUSTER)]
+    #[arg(long, visible_alias = "brokers", help_heading = CLUSTER)]
     pub nodes: Option<u32>,
     /// Give Apache Kafka a controller of its own, which no fault hits. It then elects leaders while most brokers are down.
     #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLUSTER)]
@@ -222,6 +222,13 @@ pub struct Settings {
     /// Let every second client of the workload compacted write in transactions, and abort half of them.
     #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLIENTS)]
     pub transactions: Option<bool>,
+    /// Length and fate of transactions. Repeatable.
+    ///
+    /// Keys: steps_max (sends and polls in one; 4), abort_one_in (10), crash_one_in (the client ends before its commit; 60).
+    #[arg(long, value_name = "KEY=NUMBER", help_heading = CLIENTS)]
+    #[serde(with = "table")]
+    #[schemars(with = "Option<BTreeMap<String, u8>>")]
+    pub transaction_mix: Option<Vec<Pair>>,
     /// Pad records to random sizes up to this one; 0 pads none [default: 0].
     #[arg(long, value_name = "BYTES", help_heading = CLIENTS)]
     pub record_size: Option<usize>,
@@ -240,6 +247,11 @@ pub struct Settings {
     /// Copy the settings and the replication factor of this topic of a running cluster. The topic itself is only described.
     #[arg(long, value_name = "TOPIC", help_heading = TOPIC)]
     pub like_topic: Option<String>,
+    /// Setting of the topic, by Kafka's name. Repeatable.
+    #[arg(long, value_name = "KEY=VALUE", help_heading = TOPIC)]
+    #[serde(with = "table")]
+    #[schemars(with = "Option<BTreeMap<String, String>>")]
+    pub topic_set: Option<Vec<Pair>>,
     /// Replicas of each partition [default: one per node, at most 3; or a running cluster's default.replication.factor].
     #[arg(long, help_heading = TOPIC)]
     pub replication_factor: Option<i32>,

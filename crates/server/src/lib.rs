@@ -432,6 +432,7 @@ fn api() -> OpenApiRouter<AppState> {
         .routes(routes!(routes::evidence::markdown))
         .routes(routes!(routes::findings::list, routes::findings::decide))
         .routes(routes!(routes::campaigns::replay))
+        .routes(routes!(routes::campaigns::shrink))
         .routes(routes!(routes::campaigns::list, routes::campaigns::create))
         .routes(routes!(routes::campaigns::show))
         .routes(routes!(routes::campaigns::scorecard))

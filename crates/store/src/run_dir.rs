@@ -84,6 +84,32 @@ impl RunDir {
         self.path.join("nodes")
     }
 
+    /// The folder with the requests and segments of the finding with this signature, unless that is no plain name.
+    pub fn trace_path(&self, signature: &str) -> Option<PathBuf> {
+        component(signature).ok().map(|_| self.path.join("findings").join(signature))
+    }
+
+    /// The files in that folder, by their paths in it. Symbolic links are not followed.
+    pub fn trace_files(&self, signature: &str) -> Vec<(String, PathBuf)> {
+        let is_folder = |path: &Path| fs::symlink_metadata(path).is_ok_and(|meta| meta.is_dir());
+        let root =
+            self.trace_path(signature).filter(|root| root.ancestors().take(2).all(is_folder));
+        let (mut open, mut all) =
+            (Vec::from_iter(root.map(|root| (String::new(), root))), Vec::new());
+        while let Some((prefix, folder)) = open.pop() {
+            for name in entries(&folder) {
+                let path = folder.join(&name);
+                match fs::symlink_metadata(&path) {
+                    Ok(meta) if meta.is_dir() => open.push((format!("{prefix}{name}/"), path)),
+                    Ok(meta) if meta.is_file() => all.push((prefix.clone() + &name, path)),
+                    _ => {}
+                }
+            }
+        }
+        all.sort();
+        all
+    }
+
     /// The path of the index for reading windows of a long history.
     pub fn windows_path(&self) -> PathBuf {
         self.path.join("windows.idx")

@@ -133,7 +133,8 @@ impl fmt::Display for PlannedFault {
         write!(f, "{kind} {target} of {partition} at {at}ms{on} for {duration}ms")?;
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let with = self.with.iter().map(|(key, value)| format!("{key}={}", text(value)));
-        let with = with.collect::<Vec<_>>().join(",");
+        let pick = (self.pick > 0).then(|| format!("pick={}", self.pick));
+        let with = with.chain(pick).collect::<Vec<_>>().join(",");
         if with.is_empty() { Ok(()) } else { write!(f, " with {with}") }
     }
 }
@@ -183,7 +184,19 @@ impl FromStr for PlannedFault {
             return Err(wrong(&format!("{more:?} is not understood")));
         }
         let target = f.aimed_at(role.unwrap_or(on.map_or(Target::Leader, |_| Target::Involved)));
-        let fault = Self { fault: 0, at_ms, on, duration_ms, f, target, partition, pick: 0, with };
+        let pick = with.get("pick").and_then(|pick| u32::deserialize(pick).ok());
+        with.retain(|key, _| key != "pick" || pick.is_none());
+        let fault = Self {
+            fault: 0,
+            at_ms,
+            on,
+            duration_ms,
+            f,
+            target,
+            partition,
+            pick: pick.unwrap_or(0),
+            with,
+        };
         fault.spec(&FaultSettings::default()).map_err(|why| wrong(&why))?;
         Ok(fault)
     }

@@ -105,7 +105,7 @@ impl Shared {
     pub(crate) fn untested(&self) -> Arc<Self> {
         Arc::new(Shared {
             driver: None,
-            witness: None,
+            witness: self.witness.as_ref().map(|one| Arc::new(one.only_capturing())),
             ..self.with_plan(self.plan.clone(), self.progress.clone())
         })
     }

@@ -440,7 +440,7 @@ export const KNOWN: KnownFinding[] = [
   {
     ...UNPUBLISHED,
     signature: "late-end-of-transaction",
-    title: "a late request ended the next transaction",
+    title: "a late request ended a later transaction",
     harm: "2 inputs were processed twice",
     upstream: UPSTREAM,
   },

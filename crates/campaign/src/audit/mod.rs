@@ -344,7 +344,7 @@ impl Audit {
     }
 
     fn is_given(&self, setting: &str) -> bool {
-        self.given.iter().any(|name| name == setting)
+        self.given.iter().any(|name| setting.split('.').next() == Some(name))
     }
 
     /// The turn that repeats this one alone. It tries all of that run's findings at once.
@@ -461,7 +461,7 @@ impl Audit {
             let (name, seed) = (plan.name.clone(), plan.worker.seed);
             let summary =
                 format!("{} {} · seed {seed}", plan.cluster.driver, plan.worker.workload.as_str());
-            Resolved { name, summary, seed, plan, audit: None }
+            Resolved { name, summary, seed, plan, audit: None, shrink: None }
         };
         plans.into_iter().map(resolved).collect()
     }

@@ -15,6 +15,12 @@ pub(super) fn of(campaign: &Campaign, facts: &Facts, ledger: &LedgerSum) -> (Str
     if let Some(card) = Scorecard::of(campaign) {
         return (card.answer, card.tone);
     }
+    if let Some(result) = crate::shrink::ShrinkResult::of(campaign) {
+        return (
+            format!("{}.", result.conclusion),
+            result.best.map_or(Tone::Unknown, |_| Tone::Bad),
+        );
+    }
     let counts = campaign.counts();
     let [invalid, valid, unknown] =
         [counts.invalid, counts.valid, counts.unknown].map(|n| n as u64);

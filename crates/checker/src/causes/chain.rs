@@ -438,8 +438,12 @@ pub(super) fn out_of_sync(
 /// The last fault that hit a node between two times. What it ended may be noticed only after it was healed.
 pub(super) fn last_fault(ctx: &Context<'_>, node: i32, from: i64, to: i64) -> Vec<Link> {
     let is_between = |start: i64| from <= start && start <= to && to - start <= SAME_STORY_NS;
-    let had =
-        |f: &&Fault| f.witnessed && f.nodes.contains(&node) && f.start.is_some_and(is_between);
+    let had = |f: &&Fault| {
+        f.witnessed
+            && !f.is_of_frames()
+            && f.nodes.contains(&node)
+            && f.start.is_some_and(is_between)
+    };
     ctx.around.faults.iter().rfind(had).map_or_else(Vec::new, hits)
 }
 
@@ -449,9 +453,10 @@ pub(super) fn shared_fault(ctx: &Context<'_>, node: i32, time: i64) -> Vec<Link>
     own.and_then(|link| faults::of_link(ctx, &link)).map_or_else(Vec::new, hits)
 }
 
-/// The fault that a node had at this time.
+/// The fault that a node itself had at this time.
 pub(super) fn fault_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> {
-    let had = |fault: &Fault| fault.witnessed && fault.nodes.contains(&node);
+    let had =
+        |fault: &Fault| fault.witnessed && !fault.is_of_frames() && fault.nodes.contains(&node);
     ctx.around.last_during(time, time, had).map(|fault| hit(fault, node))
 }
 
@@ -521,5 +526,10 @@ pub(super) fn lanes(ctx: &Context<'_>, replicas: Option<&Replicas>, chain: &[Lin
         Lane { node, spans }
     };
     let named = chain.iter().filter_map(|link| link.node);
-    BTreeSet::from_iter(ctx.around.nodes.ids().chain(named)).into_iter().map(lane).collect()
+    let brokers = ctx
+        .around
+        .nodes
+        .ids()
+        .filter(|node| Some(i64::from(*node)) != ctx.history.separate_controller());
+    BTreeSet::from_iter(brokers.chain(named)).into_iter().map(lane).collect()
 }

@@ -9,6 +9,7 @@ use crate::finding::Link;
 use crate::names::cause;
 use crate::report::Example;
 use crate::{details, words};
+use perjury_history::ReplicaStep;
 use std::ops::Range;
 
 pub(super) fn prove(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
@@ -28,7 +29,7 @@ fn missed_tombstone(ctx: &Context<'_>, example: &Example, key: &str) -> Option<P
         absence(ctx, example, deleted..read).filter(|_| details::is_tombstone(example))?;
     let why = format!(
         "{away} Meanwhile a key of {key} was deleted, and compaction removed its tombstone. The broker never received that, and returned \
-         the deleted value once it led."
+         the deleted value once it became leader."
     );
     Some(Proof::new(cause::REPLICA_MISSED_TOMBSTONE, why, key.to_owned(), chain))
 }
@@ -96,6 +97,10 @@ fn absence(
         .or_else(|| chain::outage_of(ctx, node, out_since()?))
         .filter(|_| !was_in_sync && removable < read)?;
     let mut chain = chain::of_example(ctx, example);
+    let back = replicas
+        .of(node, written)
+        .find(|one| one.time < term.time && matches!(one.step, ReplicaStep::Recovered { .. }));
+    chain.extend(back.and_then(|step| chain::cut(ctx, key, step)));
     chain.extend([fault, chain::elected(ctx, term, "")]);
     Some((
         format!(

@@ -270,6 +270,7 @@ fn replaced(
     let (offset, name) = (record.offset, &record.name);
     let (old, new) = (term.node, next.node);
     let mut links = chain::faults(ctx, record.time, next.time);
+    links.retain(|link| !super::faults::of_link(ctx, link).is_some_and(Fault::is_of_frames));
     // The acknowledgement or read may have been in flight when the fault hit, or may have come from a leader that was cut off.
     links.extend(chain::fault_of(ctx, old, next.time));
     links.extend(chain::last_fault(ctx, old, term.time, next.time));
@@ -306,7 +307,7 @@ fn replaced(
                 };
                 links.extend(chain::out_of_sync(ctx, (name, replicas), other, new, next.time));
                 let why = format!(
-                    "Broker {new} was the last in-sync replica of {name} when it lost data. It led again without offset {offset}, and broker \
+                    "Broker {new} was the last in-sync replica of {name} when it lost data. It became leader again without offset {offset}, and broker \
                      {other}{followed}."
                 );
                 (cause::LAST_REPLICA_LOST_TAIL, why, ", without the record")

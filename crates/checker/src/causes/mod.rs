@@ -24,6 +24,7 @@ mod provers;
 mod reads;
 mod search;
 mod sorting;
+mod trace;
 mod transactions;
 mod wire;
 mod writes;
@@ -150,6 +151,9 @@ pub(crate) fn put(ctx: &Context<'_>, report: &mut Report, Causes(mut all): Cause
             cause.and_then(Published::of).is_some_and(|bug| bug.affects(ctx.history.system()));
         harm.at_fault = party::at_fault(ctx, finding);
         let (name, cases) = &mut parts[0];
+        if let Some(example) = cases.examples.first_mut() {
+            trace::retell(ctx, finding, example, harm);
+        }
         if finding.count < report.anomalies[&*name].listed() {
             harm.places.clone_from(&cases.places);
         }

@@ -52,7 +52,7 @@ pub(super) fn at_fault(ctx: &Context<'_>, finding: &Finding) -> Option<AtFault> 
         Blame::Logs(party) | Blame::Wire(party)
             if seen.is_complete && seen.mismatches.is_empty() =>
         {
-            (Some(party), "the clients' traffic matches all that they reported".to_owned())
+            (Some(party), "the wire confirms all that the clients reported".to_owned())
         }
         _ if is_driven => replay(&format!("--client {LIBRDKAFKA}")),
         _ => replay("--client java"),

@@ -16,7 +16,7 @@ use perjury_history::Kind;
 use std::ops::Range;
 
 pub(super) const LATE_END: &str = "The coordinator ended transactions that their producers had not ended: a late request to end one transaction was \
-                        applied to the next.";
+                        applied to a later one.";
 
 /// The transactions in these rows whose producer is that of the one in this row.
 pub(super) fn of_producer(

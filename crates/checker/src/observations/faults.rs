@@ -70,6 +70,11 @@ impl Fault {
             && self.api_name(history).is_some_and(|named| named.eq_ignore_ascii_case(api))
     }
 
+    /// Whether it hit only what passes between clients and brokers.
+    pub(crate) fn is_of_frames(&self) -> bool {
+        matches!(self.f.parse().map(FaultType::domain), Ok(FaultDomain::Frames))
+    }
+
     fn api_name<'h>(&self, history: &'h Recording<'_>) -> Option<&'h str> {
         history.extra(self.row)?.ext.get("api")?.as_str()
     }

@@ -115,6 +115,12 @@ impl Recording<'_> {
         self.client_rows(|one| one.as_str() == f, |one| one.as_str() == kind).count() as u64
     }
 
+    /// The node that is only a controller, if there is one. It follows the brokers.
+    pub(crate) fn separate_controller(&self) -> Option<i64> {
+        let cluster = &self.header.plan["cluster"];
+        cluster["nodes"].as_i64().filter(|_| cluster["separate_controller"] == true)?.checked_add(1)
+    }
+
     /// The budgets that the plan declares as `budgets.{gap,election,recovery,stuck,delivery}_ms` and `transaction_timeout_ms`.
     pub(crate) fn budgets(&self) -> Budgets {
         let plan = &self.header.plan;

@@ -1,5 +1,6 @@
 //! What was seen of the tested clients besides their own word: their traffic, and the end of their driver.
 
+use perjury_history::trace::Trace;
 use perjury_history::witness::{Mismatch, Testimony};
 
 #[derive(Debug, Default)]
@@ -9,6 +10,7 @@ pub(crate) struct Witnessed {
     /// Whether every result of the clients was compared with their traffic.
     pub(crate) is_complete: bool,
     pub(crate) crashes: Vec<ClientCrash>,
+    pub(crate) traces: Vec<Trace>,
 }
 
 /// A stack trace from inside a library, after which its process ended.
@@ -27,6 +29,7 @@ impl Witnessed {
                 self.is_complete = results > 0 && missed == 0
             }
             Some(Testimony::DriverEnded { output }) => self.crashes.extend(crash(row, &output)),
+            Some(Testimony::Trace(one)) => self.traces.push(*one),
             _ => {}
         }
     }

@@ -168,6 +168,7 @@ pub(super) fn execute(request: Request<'_>, quiet: bool) -> Result<Campaign> {
         matrix: Matrix::default(),
         audit: Some(audit),
         replay: None,
+        shrink: None,
     };
     let clusters = Clusters::of_this_machine().map_err(|e| usage(e.to_string()))?;
     let runs = plan.expand(clusters.for_author(Author::User), &|_| Err(String::new())).map_err(

@@ -15,6 +15,7 @@ use anyhow::Result;
 use chrono::Utc;
 use clap::Subcommand;
 use perjury_campaign::audit::{Scorecard, Standing};
+use perjury_campaign::shrink::ShrinkResult;
 use perjury_campaign::{
     Campaign, CampaignRun, CampaignState, CampaignStore, CampaignStoreError, Overview, PlanError,
     ProcessExecutor, Queue, RequestedState, Resolved, RunState, Until, plan_schema, resolve_plan,
@@ -268,6 +269,9 @@ fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
         if let Some(card) = Scorecard::of(&campaign) {
             value["audit"] = json!(card);
         }
+        if let Some(result) = ShrinkResult::of(&campaign) {
+            value["shrink"] = json!(result);
+        }
         return print(&value);
     }
     output::write_styled(&text_of(campaigns, &campaign)?)
@@ -294,6 +298,9 @@ pub(super) fn junit(store: &Store, campaign: &Campaign) -> String {
 
 /// Its runs as a table, its conclusion, and the command that opens its first violation.
 fn text_of(campaigns: &CampaignStore, campaign: &Campaign) -> Result<String> {
+    if let Some(result) = ShrinkResult::of(campaign) {
+        return Ok(super::shrink::rerun::text(&result, campaigns.store().root()));
+    }
     let row = |run: &CampaignRun| {
         let [verdict, records, finding] = match stored(campaigns.store(), run) {
             Some(stored) => runs::outcome(&stored.summary),
@@ -483,6 +490,16 @@ async fn show_progress(campaigns: &CampaignStore, id: &str) {
                 &format!("testing {}", workloads.join(", ")),
                 Some((spent.min(limit), limit)),
                 &promises,
+            );
+            continue;
+        }
+        if let Some((shrink, result)) = campaign.shrink.as_ref().zip(ShrinkResult::of(&campaign)) {
+            let (limit, left) =
+                (shrink.time_limit(), shrink.time_left().saturating_sub(current.1.elapsed()));
+            meter.show(
+                &format!("run {}: {}", run.index + 1, run.summary),
+                Some((limit - left, limit)),
+                &result.conclusion,
             );
             continue;
         }

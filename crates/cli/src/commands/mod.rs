@@ -19,6 +19,7 @@ pub(crate) mod leftovers;
 pub(crate) mod manuals;
 pub(crate) mod open;
 pub(crate) mod real;
+pub(crate) mod replay;
 mod rounds;
 pub(crate) mod run;
 pub(crate) mod runs;

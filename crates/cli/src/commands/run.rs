@@ -239,6 +239,15 @@ pub(super) struct Job<'a> {
 impl Job<'_> {
     /// Executes the run, prints the report and returns it.
     pub(super) fn make(self, quiet: bool) -> Result<(Report, Subject)> {
+        self.make_under(&|_| None, quiet)
+    }
+
+    /// The same, with a line above the report.
+    pub(super) fn make_under(
+        self,
+        heading: &dyn Fn(&Report) -> Option<String>,
+        quiet: bool,
+    ) -> Result<(Report, Subject)> {
         let store = stores::made(self.store)?;
         let console = Meter::new(quiet);
         leftovers::undo(self.store, &console);
@@ -269,7 +278,8 @@ impl Job<'_> {
         match finished? {
             Ok(finished) => {
                 let header = finished.dir.header().ok().flatten().unwrap_or_default();
-                Ok((self.report(finished, quiet)?, Subject::of(&header, None)))
+                let heading = heading(&finished.report);
+                Ok((self.report(finished, heading, quiet)?, Subject::of(&header, None)))
             }
             Err(error @ (RunError::Plan(_) | RunError::Preflight(_))) => {
                 Err(usage(error.to_string()))
@@ -279,7 +289,7 @@ impl Job<'_> {
     }
 
     /// Prints the report, with nothing after it that is less important.
-    fn report(&self, finished: Finished, quiet: bool) -> Result<Report> {
+    fn report(&self, finished: Finished, heading: Option<String>, quiet: bool) -> Result<Report> {
         let Finished { dir, report, unsaved, timings } = finished;
         let console = Stderr { quiet };
         if !report.is_of_application() {
@@ -292,6 +302,7 @@ impl Job<'_> {
             Output::Text => String::new(),
             _ => format!("report  perjury open {}", stores::typed(dir.path())),
         });
+        heading.iter().try_for_each(|line| output::write(line))?;
         if self.explain {
             let (history, _) = check::read(&[dir.path().to_owned()], None)?;
             output::explain(&report, &history)?;

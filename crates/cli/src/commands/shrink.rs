@@ -1,4 +1,6 @@
-//! `perjury shrink`: reduces an invalid history to the few operations that show the violation.
+//! `perjury shrink`: reduces an invalid history to the few operations that show the violation, or the run that recorded it.
+
+pub(super) mod rerun;
 
 use crate::commands::check::{self, CheckConfigArgs};
 use crate::exit::usage;
@@ -15,9 +17,22 @@ use std::time::{Duration, Instant};
 /// Arguments of `perjury shrink`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// The history: a file, a run directory, a Jepsen store directory, or - for stdin.
+    /// The history: a file, a run (latest, a name, NAME/TIME or a directory), a Jepsen store directory, or - for stdin.
+    #[arg(default_value = "latest")]
     path: PathBuf,
-    /// Anomaly to keep [default: the worst violation].
+    /// Directory that holds the runs, for a run given by name.
+    #[arg(long, default_value = "store", env = "PERJURY_STORE")]
+    store: PathBuf,
+    /// Shrink the experiment instead: repeat the run with fewer faults, settings, clients, brokers and seconds.
+    #[arg(long, conflicts_with_all = ["out", "format", "CheckConfigArgs"])]
+    rerun: bool,
+    /// How long all those runs may take [default: 10m].
+    #[arg(long, value_name = "DURATION", requires = "rerun")]
+    time_limit: Option<perjury_run::Span>,
+    /// Do not ask before using the programs, files, variables and addresses that the run's plan names.
+    #[arg(short, long, requires = "rerun")]
+    yes: bool,
+    /// Finding or anomaly to keep [default: the worst violation].
     #[arg(long)]
     anomaly: Option<String>,
     /// File for the small history [default: part of the output].
@@ -45,9 +60,12 @@ enum Form {
 const QUIET_FOR: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
+    let located = crate::stores::located_with(&args.path, &args.store, args.anomaly.as_deref());
+    if args.rerun {
+        return rerun::run(args, &located, quiet);
+    }
     let check_config = args.check_config.check_config([])?;
-    let (mut history, path) =
-        check::read(std::slice::from_ref(&args.path), Reading::in_format(args.format))?;
+    let (mut history, path) = check::read(&[located], Reading::in_format(args.format))?;
     check::note_options(&history.header);
     let options = check_config.options_for(&history.header);
     // The small history shows its anomaly under these options.
@@ -64,7 +82,9 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         now < deadline
     };
     let report = judge(&history, &options);
-    let small = shrink(&history, &report, &options, args.anomaly.as_deref(), &mut go_on);
+    let finding = report.findings.iter().find(|one| Some(&one.signature) == args.anomaly.as_ref());
+    let anomaly = finding.map(|one| one.anomaly.as_str()).or(args.anomaly.as_deref());
+    let small = shrink(&history, &report, &options, anomaly, &mut go_on);
     let mut small = small.map_err(|e| usage(format!("{}: {e}", path.display())))?;
     if let Some(Value::Object(note)) =
         small.history.header.other.get_mut(perjury_history::SHRUNK_FROM)

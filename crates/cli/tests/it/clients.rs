@@ -178,7 +178,10 @@ fn a_late_end_of_a_transaction_does_no_harm_under_the_new_protocol() {
     let again =
         ended(binary().args(["replay", "latest", "--client", "java", "--store"]).arg(store.path()));
     assert!(
-        stdout(&again).contains("late-end-of-transaction showed in 0 of 1 run with kafka-clients"),
+        stdout(&again).starts_with("NOT SEEN AGAIN · late-end-of-transaction\n")
+            && stdout(&again)
+                .lines()
+                .any(|row| row.starts_with("kafka-clients") && row.contains("0 of 1 run")),
         "{}",
         stdout(&again)
     );

@@ -201,7 +201,7 @@ fn github_gets_an_issue_that_names_the_evidence() {
     let text = body["body"].as_str().unwrap();
     assert!(text.starts_with("> 1 of ") && !text.contains("Attached"), "{text}");
     let file = "passed-over.jsonl-lost-write.zip";
-    for part in ["**Expected:** ", "**Happened:** ", "| time |", file, "SHA-256"] {
+    for part in ["**Expected:** ", "**Happened:** ", "\n1. ", file, "SHA-256"] {
         assert!(text.contains(part), "{part} is not in {text}");
     }
     assert!(stderr(&output).contains(file), "{}", stderr(&output));

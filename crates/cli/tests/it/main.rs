@@ -47,6 +47,7 @@ mod shrink;
 mod support;
 mod tansu;
 mod terminal;
+mod tickets;
 mod transactions;
 mod trust;
 mod values;

@@ -64,3 +64,60 @@ fn the_explanation_names_promise_events_and_causes() {
         assert!(text.contains(part), "{part} is not in {text}");
     }
 }
+
+#[test]
+fn an_experiment_shrinks_to_a_command_whose_replay_says_that_it_showed_again() {
+    let (_turn, dir) = (crate::support::turn(), tempfile::tempdir().unwrap());
+    let store = dir.path().to_str().unwrap();
+    let options = "--name twice --bug duplicate-on-retry --nodes 1 --partitions 1 -c 1 --rate 80 --time-limit 3s --seed 1 --record-size 300 -X linger.ms=3";
+    let faults = [
+        "--schedule",
+        "drop-response all at 500ms for 1s with frames=3",
+        "--schedule",
+        "pause all at 2500ms for 200ms",
+    ];
+    let ran = crate::support::run(dir.path(), &Vec::from_iter(options.split(' ').chain(faults)));
+    assert_eq!(ran.report["findings"][0]["signature"], "retry-appended-again", "{}", ran.said);
+
+    let refused =
+        perjury(&["shrink", "--rerun", "twice", "--store", store, "--anomaly", "lost-write"]);
+    assert!(
+        refused.status.code() == Some(254)
+            && stderr(&refused).contains("it has retry-appended-again"),
+        "{}",
+        stderr(&refused)
+    );
+
+    let mut shrink = crate::support::binary();
+    shrink.args([
+        "shrink",
+        "--rerun",
+        "twice",
+        "--store",
+        store,
+        "--output",
+        "json",
+        "--time-limit",
+        "45s",
+    ]);
+    let done = crate::support::ended(&mut shrink);
+    let result: Value =
+        serde_json::from_slice(&done.stdout).unwrap_or_else(|_| panic!("{}", stderr(&done)));
+    let command = result["command"].as_str().unwrap_or_else(|| panic!("{result}"));
+    assert!(
+        command.starts_with("perjury run ")
+            && command.contains("drop-response")
+            && !command.contains("pause"),
+        "{result}"
+    );
+    let again = stdout(&perjury(&["replay", result["best"].as_str().unwrap(), "--store", store]));
+    assert!(again.starts_with("SEEN AGAIN · retry-appended-again\n"), "{again}");
+
+    // The same run, as if it had been made on somebody's cluster.
+    let path = dir.path().join("twice/latest/plan.json");
+    let mut plan: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    plan["cluster"] = serde_json::json!({"driver": "attach", "nodes": 1, "bootstrap": "127.0.0.1:1", "own": true, "formation_limit_ms": 1000});
+    std::fs::write(path, plan.to_string()).unwrap();
+    let asked = stderr(&crate::support::ended(&mut shrink));
+    assert!(asked.contains("127.0.0.1:1") && asked.contains("Nothing was started"), "{asked}");
+}

@@ -9,6 +9,8 @@
 //! of these that it can read. Everything else passes byte
 //! for byte. Data on a blocked link waits, like retransmitted TCP segments, and continues when the link heals.
 
+pub mod calls;
+pub mod capture;
 mod decode;
 mod errors;
 mod faults;

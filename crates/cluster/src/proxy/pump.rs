@@ -1,10 +1,11 @@
 //! One connection through a link: two streams of frames, each read, matched against the rules and written.
 
+use super::capture::Way;
 use super::frame::{Frame, FrameReader, RequestHead};
 use super::link::LinkState;
 use super::rules::{Direction, FrameAction};
 use super::tap::{Fate, Passage};
-use super::wire::Exchange;
+use super::wire::{Exchange, Held, Route};
 use super::{decode, forge, rewrite};
 use crate::probe::Stream;
 use bytes::Buf;
@@ -27,13 +28,14 @@ const PRODUCE: i16 = 0;
 const UNSEEN: Passage = Passage { fate: Fate::Forward, number: None };
 
 /// A frame on its way out.
-#[derive(Debug)]
 struct Outgoing {
     frame: Frame,
     /// Not before this.
     due: Option<Instant>,
     /// Not while this rule is in force.
     held_by: Option<u64>,
+    /// Who wants to know when such a request arrives.
+    held: Option<Held>,
 }
 
 /// A request, with all who want to hear of its answer.
@@ -116,7 +118,7 @@ fn ended<T>(_: T) -> io::Error {
 
 impl Connection<'_> {
     fn outgoing(&self, frame: Frame) -> Outgoing {
-        Outgoing { frame, due: self.state.due(self.number), held_by: None }
+        Outgoing { frame, due: self.state.due(self.number), held_by: None, held: None }
     }
 
     /// Reads requests until the client ends the connection or one is dropped.
@@ -135,11 +137,7 @@ impl Connection<'_> {
                 up.send(outgoing).await.map_err(ended)?;
                 continue;
             };
-            let exchange = self
-                .state
-                .observers
-                .as_ref()
-                .and_then(|all| all.wire.request(all.node.0, head, &outgoing.frame));
+            let exchange = self.exchange(head, &outgoing.frame);
             let mut asked =
                 Asked { head, frame: outgoing.frame.clone(), passage: UNSEEN, exchange };
             if let Some(older) = rewrite::older_greeting(head) {
@@ -166,14 +164,14 @@ impl Connection<'_> {
                         continue;
                     }
                 }
-                Some((rule, FrameAction::Late)) => {
-                    self.abandoned.notify_one();
-                    return up
-                        .send(Outgoing { held_by: Some(rule), ..outgoing })
-                        .await
-                        .map_err(ended);
+                Some((rule, action @ (FrameAction::Late | FrameAction::Hold))) => {
+                    outgoing.held_by = Some(rule);
+                    outgoing.held = asked.exchange.as_ref().map(Exchange::held);
+                    if action == FrameAction::Late {
+                        self.abandoned.notify_one();
+                        return up.send(outgoing).await.map_err(ended);
+                    }
                 }
-                Some((rule, FrameAction::Hold)) => outgoing.held_by = Some(rule),
                 Some((_, FrameAction::Delay(delay))) => delay_by(&mut outgoing, delay),
                 _ => {}
             }
@@ -194,6 +192,11 @@ impl Connection<'_> {
             }
         }
         Ok(())
+    }
+
+    fn exchange(&self, head: RequestHead, frame: &Frame) -> Option<Exchange> {
+        let all = self.state.observers.as_ref()?;
+        all.wire.request(Route { broker: all.node.0, connection: self.number }, head, frame)
     }
 
     /// Waits for the tap's decision about a request.
@@ -229,7 +232,7 @@ impl Connection<'_> {
         self.state.count(|counts| counts.dropped += 1);
         let Some(answer) = answer else { return Ok(true) };
         self.tell(asked.passage, || decode::error(asked.head, &answer));
-        asked.exchange.iter().for_each(|one| one.answered(&answer));
+        asked.exchange.iter().for_each(|one| one.answered(&answer, Way::Forgery));
         let at_once = {
             let mut pending = self.pending.lock();
             if pending.is_empty() {
@@ -288,10 +291,11 @@ impl Connection<'_> {
     ) -> io::Result<bool> {
         let mut outgoing = self.outgoing(self.readdressed(asked, frame));
         let hit = self.state.hit(asked.head, Direction::Down);
+        let mut way = Way::Response;
         match self.changed(asked, &outgoing.frame, hit.map(|(_, action)| action)) {
             Ok(Some(changed)) if changed != outgoing.frame => {
                 self.state.count(|counts| counts.changed += 1);
-                outgoing.frame = changed;
+                (outgoing.frame, way) = (changed, Way::Forgery);
             }
             Err(error) if hit.is_some() => tracing::warn!(%error, "cannot change a response"),
             _ => {}
@@ -305,7 +309,7 @@ impl Connection<'_> {
             Some((_, FrameAction::Delay(delay))) => delay_by(&mut outgoing, delay),
             _ => {}
         }
-        asked.exchange.iter().for_each(|one| one.answered(&outgoing.frame));
+        asked.exchange.iter().for_each(|one| one.answered(&outgoing.frame, way));
         down.send(outgoing).await.map_err(ended)?;
         Ok(true)
     }
@@ -380,11 +384,14 @@ impl Connection<'_> {
         mut queue: mpsc::Receiver<Outgoing>,
         mut stream: impl AsyncWrite + Unpin,
     ) -> io::Result<()> {
-        while let Some(Outgoing { frame, due, held_by }) = queue.recv().await {
+        while let Some(Outgoing { frame, due, held_by, held }) = queue.recv().await {
             if let Some(due) = due {
                 tokio::time::sleep_until(due).await;
             }
             self.state.wait_for_passage(direction, held_by).await;
+            if let Some(held) = held {
+                held.exchange.capture(&frame, Way::Arrival);
+            }
             stream.write_all(&frame.0).await?;
             self.state.count_out(direction, &frame);
             if let Some(pause) = self.state.pause_after(frame.0.len()) {

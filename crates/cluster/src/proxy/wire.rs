@@ -3,20 +3,19 @@
 //! A request is told when the proxy reads it, and a response as the client gets it: after any fault has changed it, and not if it is
 //! dropped.
 
+use super::capture::{Packet, Way, is_captured};
 use super::decode::{body, read};
 use super::frame::{Frame, RequestHead};
 use crate::client_id::NUMBERED;
 use kafka_protocol::messages::*;
 use parking_lot::Mutex;
 use perjury_records::Batches;
-use serde::{Serialize, Serializer};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 /// What a request or a response says of one topic-partition, its `key`. Fields have the protocol's names.
-#[derive(Debug, Serialize)]
-#[serde(tag = "message")]
+#[derive(Debug)]
 #[expect(missing_docs, reason = "Kafka's protocol guide describes them")]
 pub enum Message {
     /// `number` pairs it with its response.
@@ -24,7 +23,6 @@ pub enum Message {
         key: String,
         number: u64,
         acks: i16,
-        #[serde(serialize_with = "headers")]
         batches: Batches,
     },
     ProduceResponse {
@@ -35,6 +33,7 @@ pub enum Message {
     },
     FetchResponse(Fetched),
     EndTxnRequest {
+        transactional_id: String,
         producer_id: i64,
         producer_epoch: i16,
         committed: bool,
@@ -79,7 +78,7 @@ pub enum Message {
 }
 
 /// One partition of a Fetch response, with what its request had asked.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default)]
 #[expect(missing_docs, reason = "Kafka's protocol guide describes them")]
 pub struct Fetched {
     pub key: String,
@@ -87,12 +86,11 @@ pub struct Fetched {
     pub isolation_level: i8,
     pub error_code: i16,
     pub aborted_transactions: Vec<Aborted>,
-    #[serde(serialize_with = "headers")]
     pub batches: Batches,
 }
 
 /// An entry in the aborted transactions of a Fetch response.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Aborted {
     /// Where it began.
     pub first_offset: i64,
@@ -100,44 +98,25 @@ pub struct Aborted {
     pub producer_id: i64,
 }
 
-/// Writes each run of one producer's consecutive records, without their contents.
-fn headers<S: Serializer>(batches: &Batches, to: S) -> Result<S::Ok, S::Error> {
-    #[derive(Serialize)]
-    struct Header {
-        offset: i64,
-        records: usize,
-        producer_id: i64,
-        producer_epoch: i16,
-        sequence: i32,
-        transactional: bool,
-        control: bool,
-    }
-    to.collect_seq(batches.runs().into_iter().map(|all| {
-        let perjury_records::Record {
-            offset,
-            producer_id,
-            producer_epoch,
-            sequence,
-            transactional,
-            control,
-            ..
-        } = all[0];
-        Header {
-            offset,
-            records: all.len(),
-            producer_id,
-            producer_epoch,
-            sequence,
-            transactional,
-            control,
-        }
-    }))
-}
-
 /// Somebody who follows the traffic of one client.
 pub trait Listener: Send + Sync {
-    /// Takes in a message to or from this broker.
-    fn hear(&self, broker: i32, message: Message);
+    /// Takes in a message.
+    fn hear(&self, message: Message);
+
+    /// Whether frames are worth decoding for it.
+    fn is_listening(&self) -> bool {
+        true
+    }
+
+    /// Takes in a frame as it is. The listener knows its time and its client.
+    fn capture(&self, packet: Packet);
+}
+
+/// Which connection to which broker.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Route {
+    pub(super) broker: i32,
+    pub(super) connection: u64,
 }
 
 /// Offsets by topic-partition.
@@ -168,10 +147,18 @@ impl Wire {
         format!("{workload}{NUMBERED}{number}")
     }
 
+    /// Has a listener hear the client that has this number in a capture.
+    pub(super) fn follow_again(&self, number: u64, listener: Weak<dyn Listener>) {
+        self.clients
+            .lock()
+            .entry(number)
+            .or_insert_with(|| Arc::new(Followed { listener, positions: Mutex::default() }));
+    }
+
     /// Tells of a request, if anybody listens to its client.
     pub(super) fn request(
         &self,
-        broker: i32,
+        route: Route,
         head: RequestHead,
         frame: &Frame,
     ) -> Option<Exchange> {
@@ -179,29 +166,37 @@ impl Wire {
         let number = self.last.fetch_add(1, Ordering::Relaxed);
         let mut exchange = Exchange {
             client,
-            broker,
+            route,
             head,
             number,
             offsets: Offsets::new(),
             isolation_level: 0,
             committed: false,
         };
-        exchange.ask(frame).unwrap_or_else(|| exchange.give_up());
+        if exchange.capture(frame, Way::Request) {
+            exchange.ask(frame).unwrap_or_else(|| exchange.give_up());
+        }
         Some(exchange)
     }
 }
 
 /// A request that waits for its response.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Exchange {
     client: Arc<Followed>,
-    broker: i32,
+    route: Route,
     head: RequestHead,
     number: u64,
     /// Those of a fetch or a commit.
     offsets: Offsets,
     isolation_level: i8,
     committed: bool,
+}
+
+/// A request that the proxy holds back.
+pub(super) struct Held {
+    pub(super) exchange: Exchange,
+    _listener: Option<Arc<dyn Listener>>,
 }
 
 /// The partitions of some topics, each with its key.
@@ -217,8 +212,34 @@ macro_rules! keyed {
 impl Exchange {
     fn tell(&self, message: Message) {
         if let Some(listener) = self.client.listener.upgrade() {
-            listener.hear(self.broker, message);
+            listener.hear(message);
         }
+    }
+
+    /// What captures the arrival of its request, even if its client has ended by then.
+    pub(super) fn held(&self) -> Held {
+        Held { exchange: self.clone(), _listener: self.client.listener.upgrade() }
+    }
+
+    /// Hands over one of its frames, and says whether its messages are wanted too.
+    pub(super) fn capture(&self, frame: &Frame, way: Way) -> bool {
+        /// Wireshark expects no other protocol at the ports from here on.
+        const FIRST_PORT: u16 = 49_152;
+        let Some(listener) = self.client.listener.upgrade() else { return false };
+        if is_captured(self.head.api) {
+            let port = FIRST_PORT
+                + u16::try_from(self.route.connection % u64::from(u16::MAX - FIRST_PORT))
+                    .unwrap_or(0);
+            listener.capture(Packet {
+                time: std::time::Duration::ZERO,
+                client: 0,
+                broker: self.route.broker,
+                port,
+                way,
+                frame: frame.0.clone(),
+            });
+        }
+        listener.is_listening()
     }
 
     fn give_up(&self) {
@@ -258,7 +279,7 @@ impl Exchange {
             Ok(ApiKey::Fetch) => {
                 let (_, FetchRequest { isolation_level, topics, .. }) = body(head, frame).ok()?;
                 let mut positions = self.client.positions.lock();
-                let own = positions.entry(self.broker).or_default();
+                let own = positions.entry(self.route.broker).or_default();
                 own.extend(
                     keyed!(topics, topic, partitions, partition)
                         .map(|(key, one)| (key, one.fetch_offset)),
@@ -266,10 +287,15 @@ impl Exchange {
                 (self.offsets, self.isolation_level) = (own.clone(), isolation_level);
             }
             Ok(ApiKey::EndTxn) => {
-                let (_, EndTxnRequest { producer_id, producer_epoch, committed, .. }) =
-                    body(head, frame).ok()?;
+                let (
+                    _,
+                    EndTxnRequest {
+                        transactional_id, producer_id, producer_epoch, committed, ..
+                    },
+                ) = body(head, frame).ok()?;
                 self.committed = committed;
                 self.tell(Message::EndTxnRequest {
+                    transactional_id: transactional_id.to_string(),
                     producer_id: producer_id.0,
                     producer_epoch,
                     committed,
@@ -283,8 +309,10 @@ impl Exchange {
     }
 
     /// Tells of its response.
-    pub(super) fn answered(&self, frame: &Frame) {
-        self.answer(frame).unwrap_or_else(|| self.give_up());
+    pub(super) fn answered(&self, frame: &Frame, way: Way) {
+        if self.capture(frame, way) {
+            self.answer(frame).unwrap_or_else(|| self.give_up());
+        }
     }
 
     fn answer(&self, frame: &Frame) -> Option<()> {

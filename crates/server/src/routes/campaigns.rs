@@ -3,7 +3,7 @@
 use super::evidence::saved;
 use crate::AppState;
 use crate::error::ApiError;
-use crate::routes::params::{At, Body, InRun, QueryParams};
+use crate::routes::params::{At, Body, InRun, QueryParams, given};
 use crate::routes::plans::{PlanText, refused, resolve};
 use axum::Json;
 use axum::extract::State;
@@ -11,6 +11,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use chrono::Utc;
 use perjury_campaign::audit::{Scorecard, markdown};
+use perjury_campaign::shrink::{ShrinkPlan, ShrinkResult};
 use perjury_campaign::{
     Campaign, CampaignRun, CampaignState, CampaignStore, Counts, Overview, RequestedState,
 };
@@ -73,6 +74,8 @@ struct ListedCampaign {
     tone: Tone,
     /// Whether it is an audit.
     audit: bool,
+    /// The verdict of an audit so far.
+    verdict: Option<String>,
 }
 
 /// One page of the list of campaigns.
@@ -95,6 +98,9 @@ pub(crate) struct CampaignDetail {
     /// Its result so far, if it is an audit.
     #[serde(skip_serializing_if = "Option::is_none")]
     scorecard: Option<Scorecard>,
+    /// The same if it shrinks a run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shrink: Option<ShrinkResult>,
     /// In execution order.
     runs: Vec<CampaignRun>,
 }
@@ -133,6 +139,7 @@ pub(crate) async fn list(
                 conclusion,
                 tone,
                 audit: campaign.audit.is_some(),
+                verdict: Scorecard::of(campaign).map(|card| card.verdict.to_string()),
             })
         };
         let items = all.iter().skip(offset).take(limit).map(line).collect::<Result<_, _>>()?;
@@ -183,6 +190,7 @@ pub(crate) async fn show(
             toml,
             overview,
             scorecard: Scorecard::of(&campaign),
+            shrink: ShrinkResult::of(&campaign),
             runs: campaign.runs,
         }))
     })
@@ -307,7 +315,31 @@ pub(crate) async fn replay(
 ) -> Result<(StatusCode, Json<ReplayStarted>), ApiError> {
     // Both consist of letters, digits, dots, underscores and dashes.
     let toml = format!("name = \"{}\"\nreplay = \"{}\"\n", run.id().name(), run.id());
-    let hint = "To repeat it with what only you may allow, use the command under Share and export: `perjury replay`.";
+    let hint = "To repeat it with what only you may allow, use `perjury replay`.";
+    let campaign = submit(&state, PlanText { toml, name: None })
+        .await
+        .map_err(|error| error.advising(hint))?;
+    Ok((StatusCode::ACCEPTED, Json(ReplayStarted { campaign: campaign.id })))
+}
+
+/// The finding to keep.
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct ShrinkQuery {
+    /// Its signature, or an anomaly that it explains. The worst one when absent.
+    finding: Option<String>,
+}
+
+/// Repeats a run with fewer faults, settings, clients, brokers and seconds, for up to ten minutes.
+#[utoipa::path(post, path = "/runs/{name}/{time}/shrink", tag = "campaigns", params(("name", description = "the run's name"), ("time", description = "the run's time"), ShrinkQuery),
+    responses((status = 202, description = "the campaign that holds the new runs", body = ReplayStarted), (status = 422, description = "the run has no such finding, or cannot be repeated")))]
+pub(crate) async fn shrink(
+    State(state): State<AppState>,
+    InRun(run): InRun,
+    QueryParams(query): QueryParams<ShrinkQuery>,
+) -> Result<(StatusCode, Json<ReplayStarted>), ApiError> {
+    let toml = ShrinkPlan { finding: given(query.finding), time_limit: None }.file(run.id());
+    let hint = "To shrink it with what only you may allow, use `perjury shrink --rerun`.";
     let campaign = submit(&state, PlanText { toml, name: None })
         .await
         .map_err(|error| error.advising(hint))?;

@@ -124,6 +124,7 @@ fn rows_of_runs() -> Vec<Row> {
         row("put", pin, ask_pin, RUNS, 204).elsewhere("/api/v1/runs/..%2f../x/pin", 400),
         row("delete", pin, ask_pin, RUNS, 204).elsewhere("/api/v1/runs/..%2f../x/pin", 400),
         row("post", replay, ask_replay, RUNS, 422).elsewhere("/api/v1/runs/..%2f../x/replay", 400),
+        row("post", of("/shrink").0, of("/shrink").1, RUNS, 422),
         row("post", report, ask_report, RUNS, 422).elsewhere("/api/v1/runs/..%2f../x/report", 400),
         row("post", ticket, ask_ticket, RUNS, 409).elsewhere("/api/v1/runs/..%2f../x/ticket", 400),
         row("get", share, ask_share, RUNS, 200).elsewhere("/api/v1/runs/..%2f../x/share", 400),

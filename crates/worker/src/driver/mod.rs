@@ -11,7 +11,7 @@ mod output;
 mod packages;
 #[cfg(test)]
 mod pins;
-mod settings;
+pub(crate) mod settings;
 
 use crate::client::Setup;
 use crate::plan::{WorkerPlan, Workload};

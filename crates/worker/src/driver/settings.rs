@@ -69,6 +69,14 @@ fn reading(setup: Setup<'_>, group: &str, reset: &str) -> Result<Properties, Str
     with(setup, &own)
 }
 
+/// Those of producers and consumers together, without their names and addresses.
+pub(crate) fn of_both(setup: Setup<'_>) -> Properties {
+    let mut all =
+        Properties::from_iter([producer(setup), consumer(setup)].into_iter().flatten().flatten());
+    all.retain(|name, _| !["bootstrap.servers", "group.id"].contains(&name.as_str()));
+    all
+}
+
 pub(super) fn consumer(setup: Setup<'_>) -> Result<Properties, String> {
     reading(setup, &setup.group(), "none")
 }

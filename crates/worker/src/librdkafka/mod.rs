@@ -89,24 +89,39 @@ impl ClientContext for LogContext {
 
 impl ConsumerContext for LogContext {}
 
-/// Common librdkafka properties: quick reconnects, since brokers restart here by design.
+/// Quick reconnects, since brokers restart here by design.
+pub(crate) const COMMON: [(&str, &str); 10] = [
+    ("socket.timeout.ms", "5000"),
+    ("socket.connection.setup.timeout.ms", "2000"),
+    ("reconnect.backoff.ms", "20"),
+    ("reconnect.backoff.max.ms", "250"),
+    ("retry.backoff.ms", "20"),
+    ("retry.backoff.max.ms", "200"),
+    ("topic.metadata.refresh.interval.ms", "5000"),
+    ("topic.metadata.refresh.fast.interval.ms", "50"),
+    ("allow.auto.create.topics", "false"),
+    // Clients' own metrics (KIP-714) are histograms of some 100 KB for each broker of each client, and clients come
+    // and go with every fault.
+    ("enable.metrics.push", "false"),
+];
+pub(crate) const OF_PRODUCERS: [(&str, &str); 3] = [
+    ("request.timeout.ms", "3000"),
+    ("linger.ms", "0"),
+    // More than a client ever has in flight, so that none is refused.
+    ("queue.buffering.max.messages", "1000000"),
+];
+pub(crate) const OF_CONSUMERS: [(&str, &str); 4] = [
+    ("enable.auto.commit", "false"),
+    ("fetch.wait.max.ms", "50"),
+    ("fetch.error.backoff.ms", "50"),
+    ("check.crcs", "true"),
+];
+
+/// The configuration that all clients share.
 pub fn base_config(bootstrap: &str, settings: &ClientSettings) -> ClientConfig {
     let mut config = ClientConfig::new();
-    config
-        .set("bootstrap.servers", bootstrap)
-        .set("client.id", "perjury")
-        .set("socket.timeout.ms", "5000")
-        .set("socket.connection.setup.timeout.ms", "2000")
-        .set("reconnect.backoff.ms", "20")
-        .set("reconnect.backoff.max.ms", "250")
-        .set("retry.backoff.ms", "20")
-        .set("retry.backoff.max.ms", "200")
-        .set("topic.metadata.refresh.interval.ms", "5000")
-        .set("topic.metadata.refresh.fast.interval.ms", "50")
-        .set("allow.auto.create.topics", "false")
-        // Clients' own metrics (KIP-714) are histograms of some 100 KB for each broker of each client, and clients come
-        // and go with every fault.
-        .set("enable.metrics.push", "false");
+    config.set("bootstrap.servers", bootstrap).set("client.id", "perjury");
+    config.extend(COMMON.map(|(name, value)| (name.into(), value.into())));
     // What the properties refer to was readable when the plan was made; a client without them fails by itself.
     match properties::for_librdkafka(settings.properties.expose()) {
         Ok(all) => config.extend(all),
@@ -119,11 +134,8 @@ pub fn base_config(bootstrap: &str, settings: &ClientSettings) -> ClientConfig {
 fn consumer_config(bootstrap: &str, settings: &ClientSettings, group: &str) -> ClientConfig {
     let mut config = base_config(bootstrap, settings);
     set_default(&mut config, "group.id", group);
-    set_default(&mut config, "enable.auto.commit", "false");
     set_default(&mut config, "isolation.level", settings.isolation_level.as_str());
-    set_default(&mut config, "fetch.wait.max.ms", "50");
-    set_default(&mut config, "fetch.error.backoff.ms", "50");
-    set_default(&mut config, "check.crcs", "true");
+    OF_CONSUMERS.iter().for_each(|(name, value)| set_default(&mut config, name, value));
     config
 }
 

@@ -53,10 +53,9 @@ impl LocalPair {
         set_default(&mut producer, "acks", &settings.acks.to_string());
         set_default(&mut producer, "enable.idempotence", &settings.idempotence.to_string());
         set_default(&mut producer, "message.timeout.ms", &setup.send_timeout_ms().to_string());
-        set_default(&mut producer, "request.timeout.ms", "3000");
-        set_default(&mut producer, "linger.ms", "0");
-        // More than a client ever has in flight, so that none is refused.
-        set_default(&mut producer, "queue.buffering.max.messages", "1000000");
+        super::OF_PRODUCERS
+            .iter()
+            .for_each(|(name, value)| set_default(&mut producer, name, value));
         if epochs.is_some() {
             enable_debug(&mut producer, "eos");
         }

@@ -13,6 +13,7 @@ use async_trait::async_trait;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use parking_lot::Mutex;
+use perjury_cluster::proxy::capture::Packet;
 use perjury_cluster::proxy::wire::{Listener, Message};
 use perjury_history::witness::Mismatch;
 use perjury_history::{Acks, IsolationLevel};
@@ -52,8 +53,15 @@ struct Followed {
 }
 
 impl Listener for Followed {
-    fn hear(&self, broker: i32, message: Message) {
-        self.witness.write(self.process, broker, &message);
+    fn capture(&self, packet: Packet) {
+        self.witness.write(Packet { client: self.process, ..packet });
+    }
+
+    fn is_listening(&self) -> bool {
+        self.traffic.lock().is_some()
+    }
+
+    fn hear(&self, message: Message) {
         let mut traffic = self.traffic.lock();
         let Some(Traffic { reading, writing, has_produced, has_fetched, was_heard }) =
             &mut *traffic
@@ -115,7 +123,7 @@ impl Followed {
             library: owner.library.to_owned(),
             process: owner.process,
             topic: setup.topic.topic.clone(),
-            traffic: Mutex::new(Some(traffic)),
+            traffic: Mutex::new(witness.compares.then_some(traffic)),
         });
         let id = settings
             .properties

@@ -1,7 +1,7 @@
 //! The second witness of a run: holds what each client was asked and what it returned against what passed the proxy.
 //!
 //! A result agrees if any of that client's responses bears it out, since the proxy cannot know which of them the client still waited
-//! for. Only mismatches go into the history. The first messages themselves go into `wire.jsonl` beside it.
+//! for. Only mismatches go into the history. The frames themselves go into `wire.pcapng` beside it.
 
 mod clients;
 mod fetched;
@@ -14,18 +14,20 @@ pub(crate) use clients::{Owner, member, pair};
 
 use crate::recorder::{Draft, Recorder, RecorderError};
 use parking_lot::Mutex;
-use perjury_cluster::proxy::wire::{Message, Wire};
+use perjury_cluster::proxy::capture::{Capture, Packet};
+use perjury_cluster::proxy::wire::Wire;
 use perjury_history::witness::{Difference, FUNCTION, Mismatch, Testimony};
 use perjury_history::{F, Kind, Payload, Process};
-use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufWriter, Write};
+use std::io::BufWriter;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, SystemTime};
 
-const JOURNAL: &str = "wire.jsonl";
-const JOURNAL_BYTES_MAX: u64 = 16 << 20;
+/// The name of the capture in the directory of a run.
+pub const CAPTURE: &str = "wire.pcapng";
+const CAPTURE_BYTES_MAX: usize = 64 << 20;
 /// How many mismatches of one kind keep the text of their frames. The rest are merged by topic-partition.
 const DETAILED_MAX: usize = 200;
 /// How many offsets, values and times those of one kind may have together.
@@ -44,57 +46,55 @@ struct Found {
 pub struct Witness {
     wire: Arc<Wire>,
     recorder: Arc<Recorder>,
-    journal: Mutex<Option<BufWriter<File>>>,
-    journal_bytes: AtomicU64,
+    capture: Arc<Mutex<Option<Capture<BufWriter<File>>>>>,
+    compares: bool,
     found: Mutex<BTreeMap<Difference, Found>>,
     compared: AtomicU64,
     missed: AtomicU64,
 }
 
 impl Witness {
-    /// One for the clients behind this proxy.
+    /// One for the clients behind this proxy. The history began at `started`.
     #[must_use]
-    pub fn new(wire: Arc<Wire>, recorder: Arc<Recorder>) -> Self {
-        let file = File::create(recorder.path().with_file_name(JOURNAL));
-        let file = file.inspect_err(|error| tracing::warn!(%error, "the run will lack {JOURNAL}"));
-        let (journal_bytes, found, compared, missed) = Default::default();
+    pub fn new(wire: Arc<Wire>, recorder: Arc<Recorder>, started: SystemTime) -> Self {
+        // The history's header has whole milliseconds.
+        let origin = started.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        let origin = Duration::new(origin.as_secs(), origin.subsec_millis() * 1_000_000);
+        let file = File::create(recorder.path().with_file_name(CAPTURE))
+            .and_then(|file| Capture::new(BufWriter::new(file), origin));
+        let file = file.inspect_err(|error| tracing::warn!(%error, "the run will lack {CAPTURE}"));
+        let (found, compared, missed) = Default::default();
         Witness {
             wire,
             recorder,
-            journal: Mutex::new(file.ok().map(BufWriter::new)),
-            journal_bytes,
+            capture: Arc::new(Mutex::new(file.ok())),
+            compares: true,
             found,
             compared,
             missed,
         }
     }
 
-    fn write(&self, process: u32, broker: i32, message: &Message) {
-        #[derive(Serialize)]
-        struct Line<'a> {
-            time: i64,
-            process: u32,
-            broker: i32,
-            #[serde(flatten)]
-            message: &'a Message,
+    /// One for Perjury's own clients, whose traffic is only captured.
+    pub(crate) fn only_capturing(&self) -> Self {
+        let (found, compared, missed) = Default::default();
+        Witness {
+            wire: self.wire.clone(),
+            recorder: self.recorder.clone(),
+            capture: self.capture.clone(),
+            compares: false,
+            found,
+            compared,
+            missed,
         }
-        let is_idle = match message {
-            Message::FetchResponse(one) => one.error_code == 0 && one.batches.end.is_none(),
-            other => matches!(other, Message::Other),
-        };
-        if is_idle || self.journal_bytes.load(Relaxed) > JOURNAL_BYTES_MAX {
-            return;
-        }
-        let mut line =
-            serde_json::to_vec(&Line { time: self.recorder.now(), process, broker, message })
-                .unwrap_or_default();
-        line.push(b'\n');
-        if self.journal_bytes.fetch_add(line.len() as u64, Relaxed) + line.len() as u64
-            <= JOURNAL_BYTES_MAX
-        {
-            // No verdict depends on it, and the history reports a full disk.
-            self.journal.lock().take_if(|file| file.write_all(&line).is_err());
-        }
+    }
+
+    fn write(&self, packet: Packet) {
+        // No verdict depends on it, and the history reports a full disk.
+        self.capture.lock().take_if(|file| {
+            file.bytes() + packet.frame.len() > CAPTURE_BYTES_MAX
+                || file.add(&Packet { time: self.recorder.origin().elapsed(), ..packet }).is_err()
+        });
     }
 
     fn note(&self, library: &str, mut new: Mismatch) {
@@ -120,7 +120,7 @@ impl Witness {
     /// # Errors
     /// When an event cannot be recorded.
     pub fn testify(&self) -> Result<(), RecorderError> {
-        drop(self.journal.lock().take());
+        drop(self.capture.lock().take());
         let found = std::mem::take(&mut *self.found.lock());
         for mut one in found.into_values().flat_map(|kind| kind.all.into_values()) {
             one.offsets.sort_unstable();
@@ -151,7 +151,7 @@ pub(crate) fn record(recorder: &Recorder, testimony: &Testimony) -> Result<(), R
 }
 
 /// The value of a record on the wire, if it is one of this topic-partition's and intact.
-fn value_of(record: &perjury_records::Record, key: &str) -> Option<i64> {
+pub(crate) fn value_of(record: &perjury_records::Record, key: &str) -> Option<i64> {
     let payload = record.value.as_ref().or_else(|| record.headers.values().next()?.as_ref())?;
     crate::payload::intact(payload, record.key.as_deref()?, key)
 }

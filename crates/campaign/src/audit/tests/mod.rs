@@ -86,6 +86,7 @@ mod exploration;
 
 fn scorecard(audit: Audit) -> Scorecard {
     let campaign = Campaign {
+        shrink: None,
         id: "a-1".into(),
         name: "a".into(),
         state: CampaignState::Done,

@@ -39,7 +39,7 @@ pub(super) fn draw<'c, 'h>(
     sketch
 }
 
-fn periods(sketch: &mut Sketch<'_, '_>, finding: &Finding) {
+pub(super) fn periods(sketch: &mut Sketch<'_, '_>, finding: &Finding) {
     let took_part = |node: i32| finding.chain.iter().any(|link| link.node == Some(node));
     let is_small = finding.nodes.len() <= BROKERS_MAX;
     for of in finding.nodes.iter().filter(|lane| is_small || took_part(lane.node)) {

@@ -7,6 +7,7 @@ mod conclusion;
 mod failover;
 mod groups;
 mod operations;
+pub(super) mod requests;
 mod retries;
 mod sketch;
 mod transactions;

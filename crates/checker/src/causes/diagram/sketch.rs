@@ -97,7 +97,7 @@ impl<'c, 'h> Sketch<'c, 'h> {
         self.or_row(link.time, row_of(link).unwrap_or_default())
     }
 
-    fn lane(&mut self, name: String, client: bool) -> usize {
+    pub(super) fn lane(&mut self, name: String, client: bool) -> usize {
         let is_it = |lane: &Lane| lane.name == name && lane.client == client;
         self.lanes.iter().position(is_it).unwrap_or_else(|| {
             self.lanes.push(Lane { name, client, periods: Vec::new() });

@@ -11,6 +11,7 @@ mod replicas;
 
 pub use archive::{lacks_archive, make_archive};
 pub use jars::{cache_dir, check_version, install, installed, java, libs_dir};
+pub use properties::presets;
 
 use crate::diagnosis::{LikelyCause, Symptoms};
 use crate::doctor::{Finding, Severity};

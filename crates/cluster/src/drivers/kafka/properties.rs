@@ -67,10 +67,7 @@ pub(super) fn of_node(
         cluster.iter().filter(|(id, _)| votes(*id)).map(voters).collect::<Vec<_>>().join(",");
     let own = cluster.iter().find(|(id, _)| *id == node).map(|(_, at)| *at);
     let brokers = cluster.len() - usize::from(only_controller.is_some());
-    let replicas = brokers.min(3).to_string();
-    let in_sync = brokers.min(2).to_string();
-    let mut all: BTreeMap<String, String> =
-        TUNED.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+    let mut all = presets(brokers);
     let mut set = |key: &str, value: String| all.insert(key.to_owned(), value);
     set("node.id", node.to_string());
     // Consumers fetch from followers only where these have racks (KIP-392).
@@ -91,6 +88,19 @@ pub(super) fn of_node(
         set("listeners", listeners.join(","));
     }
     set("log.dirs", data_dir.display().to_string());
+    let own = |value: &String| value.replace("{node}", &node.to_string());
+    all.extend(settings.iter().map(|(key, value)| (key.clone(), own(value))));
+    all
+}
+
+/// What every node of a cluster with so many brokers has, unless the user sets it.
+#[must_use]
+pub fn presets(brokers: usize) -> BTreeMap<String, String> {
+    let replicas = brokers.min(3).to_string();
+    let in_sync = brokers.min(2).to_string();
+    let mut all: BTreeMap<String, String> =
+        TUNED.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+    let mut set = |key: &str, value: String| all.insert(key.to_owned(), value);
     for key in [
         "default.replication.factor",
         "offsets.topic.replication.factor",
@@ -106,8 +116,6 @@ pub(super) fn of_node(
     ] {
         set(key, in_sync.clone());
     }
-    let own = |value: &String| value.replace("{node}", &node.to_string());
-    all.extend(settings.iter().map(|(key, value)| (key.clone(), own(value))));
     all
 }
 

@@ -1,0 +1,104 @@
+//! The search, on the plan and the report of a run from an audit of Apache Kafka. A rule stands in for the cluster.
+
+use super::*;
+use perjury_run::{Clusters, command_line};
+use perjury_worker::plan::FaultKind;
+use rand::{Rng, SeedableRng};
+
+fn recorded() -> (RunPlan, Report) {
+    let packed = include_bytes!("../../tests/late-end-of-transaction.json.gz");
+    serde_json::from_reader(std::io::BufReader::new(flate2::read::GzDecoder::new(&packed[..])))
+        .unwrap()
+}
+
+/// The search when it is over, and the plan that it ends on.
+fn search(
+    (plan, report): &(RunPlan, Report),
+    run_ms: u64,
+    mut shows: impl FnMut(&RunPlan) -> bool,
+) -> (Shrink, Option<RunPlan>) {
+    let mut shrink = ShrinkPlan::default().of("a/b".into(), plan, report).unwrap();
+    let (mut next, mut plans) = (shrink.next(std::slice::from_ref(plan)), Vec::new());
+    while let Some(Resolved { plan: tried, .. }) = next {
+        assert!(tried.accesses().is_subset(&plan.accesses()));
+        let trial = shrink.trials.last_mut().unwrap();
+        (trial.showed, trial.took_ms) = (Some(shows(&tried)), run_ms);
+        plans.push(tried);
+        next = shrink.next(&plans);
+    }
+    assert!(plans.len() as u64 * run_ms <= TIME_LIMIT_MS);
+    let best = shrink.kept.last().map(|at| plans[*at].clone());
+    (shrink, best)
+}
+
+fn late_ends(plan: &RunPlan) -> usize {
+    plan.worker
+        .schedule
+        .iter()
+        .filter(|one| one.f == FaultKind::LateRequest && one.with["api"] == "EndTxn")
+        .count()
+}
+
+#[test]
+fn only_what_a_finding_needs_is_left_in_its_command() {
+    let needs = |plan: &RunPlan| {
+        late_ends(plan) > 0
+            && plan.worker.concurrency > 3
+            && plan.cluster.settings.expose().contains_key("log.cleaner.backoff.ms")
+    };
+    let (shrink, best) = search(&recorded(), 2_000, needs);
+    let command = command_line(&best.unwrap(), &Clusters::default()).unwrap();
+    assert!(command.starts_with("perjury run --cluster kafka --nodes 1 --cluster-set log.cleaner.backoff.ms=300 --workload "), "{command}");
+    assert!(
+        command.matches("--schedule").count() == 1
+            && command.contains("--concurrency 4 --partitions 1 --name"),
+        "{command}"
+    );
+    assert_eq!(shrink.count(), (5, 5));
+}
+
+#[test]
+fn faults_that_no_proof_names_are_found_among_all() {
+    let mut run = recorded();
+    run.1.findings[0].chain.clear();
+    let needed = [FaultKind::Pause, FaultKind::DropRequest];
+    let (_, best) = search(&run, 2_000, |plan| {
+        needed.iter().all(|kind| plan.worker.schedule.iter().any(|one| one.f == *kind))
+    });
+    assert_eq!(best.unwrap().worker.schedule.len(), 2);
+    assert_eq!(search(&run, 2_000, |_| false).1, None);
+}
+
+#[test]
+fn slow_runs_leave_time_for_the_count() {
+    assert_eq!(search(&recorded(), 70_000, |plan| late_ends(plan) > 0).0.count(), (5, 5));
+}
+
+#[test]
+fn a_race_is_not_cut_until_it_is_rare() {
+    let (run, odds) = (recorded(), |plan: &RunPlan| {
+        1.0 - 0.93f64.powf(late_ends(plan) as f64 * f64::from(plan.worker.concurrency))
+    });
+    let ended = |seed| {
+        let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(seed);
+        odds(&search(&run, 20_000, |plan| rng.random_bool(odds(plan))).1.unwrap())
+    };
+    assert!((0..20).map(ended).filter(|odds| *odds >= 0.8).count() >= 16);
+}
+
+#[test]
+fn on_somebodys_cluster_no_property_is_dropped_and_no_load_is_added() {
+    let mut run = recorded();
+    (run.0.cluster.driver, run.0.cluster.bootstrap, run.0.cluster.own) =
+        ("attach".into(), Some("127.0.0.1:1".into()), true);
+    let given = run.0.worker.clone();
+    let (_, best) = search(&run, 2_000, |RunPlan { worker, .. }| {
+        assert!(
+            worker.client.properties == given.client.properties
+                && worker.rate <= given.rate
+                && worker.concurrency <= given.concurrency
+        );
+        true
+    });
+    assert_eq!(best.unwrap().cluster.nodes, 3);
+}

@@ -1,0 +1,75 @@
+//! What Kafka's own tools can read of a finding: the brokers' segments, and the requests as a capture.
+
+use crate::error::EvidenceError;
+use crate::redact::Redaction;
+use perjury_checker::finding::Finding;
+use perjury_history::{Event, Payload, witness};
+use perjury_store::RunDir;
+use serde_json::json;
+
+/// A bundle has room for this many, beside its other members.
+const FILES_MAX: usize = 1_800;
+
+/// Those of one finding.
+#[derive(Debug)]
+pub(crate) struct Originals {
+    /// Paths in the bundle, and contents.
+    pub(crate) files: Vec<(String, Vec<u8>)>,
+    is_redacted: bool,
+}
+
+impl Originals {
+    /// None under any redaction: checksums cover their bytes, so they can have no pseudonyms.
+    pub(crate) fn of(
+        dir: Option<&RunDir>,
+        finding: Option<&Finding>,
+        redaction: Redaction,
+    ) -> Result<Originals, EvidenceError> {
+        let kept = dir
+            .zip(finding)
+            .filter(|_| redaction.is_none())
+            .map(|(dir, one)| dir.trace_files(&one.signature));
+        let own = kept
+            .into_iter()
+            .flatten()
+            .filter(|(name, _)| name == "requests.pcapng" || name.starts_with("segments/"));
+        let files = own.take(FILES_MAX).map(|(name, path)| Ok((name, crate::source::read(&path)?)));
+        Ok(Originals {
+            files: files.collect::<Result<_, EvidenceError>>()?,
+            is_redacted: !redaction.is_none(),
+        })
+    }
+
+    /// How to read them, or why they are missing.
+    pub(crate) fn explanation(&self) -> String {
+        if self.is_redacted {
+            return "The brokers' segments and the capture of the requests are left out, because they cannot be redacted.\n".into();
+        }
+        let has = |suffix: &str| {
+            self.files.iter().map(|(name, _)| name).find(|name| name.ends_with(suffix))
+        };
+        let segments = match has(".log") {
+            Some(first) => format!("segments/ has each broker's files of the partitions concerned, as they were at the end of the run:\n    kafka-dump-log.sh --print-data-log --files {first}\n"),
+            None => "There are no segments. A run keeps those of its findings where Perjury has started the brokers.\n".into(),
+        };
+        let capture = has(".pcapng").map_or(
+            "There is no capture of requests. A run keeps those of its findings with --network proxy.\n",
+            |_| "requests.pcapng has the requests concerned, and no login. Its times are those of the report:
+    tshark -r requests.pcapng -O kafka -P
+Broker N is 10.0.0.N and client N is 10.64.0.N. A delayed request is there a second time, from
+10.128.0.N, when it reached its broker. Wireshark before 4.4 does not decode all versions of Kafka's APIs.\n",
+        );
+        segments + capture
+    }
+}
+
+/// Empties a row that quotes them.
+pub(crate) fn forget_trace(mut event: Event) -> Event {
+    if let Payload::Json(value) = &mut event.value
+        && event.f.as_str() == witness::FUNCTION
+        && value["what"] == "trace"
+    {
+        *value = json!({"what": "trace"});
+    }
+    event
+}

@@ -1,0 +1,176 @@
+//! After the check of a run, keeps the requests and segments of each finding's first case, and adds what they hold to the history.
+
+mod logs;
+mod wanted;
+
+use crate::page_cache::first_screen::LONG_HISTORY_BYTES;
+use crate::plan::RunPlan;
+use perjury_checker::Report;
+use perjury_cluster::Driver;
+use perjury_history::trace::{Case, Replica, Request, Trace};
+use perjury_history::witness::{FUNCTION, Testimony};
+use perjury_history::{Event, F, History, Kind, Payload, Process, jsonl};
+use perjury_report::finding::Finding;
+use perjury_report::harm;
+use perjury_report::report::Example;
+use perjury_store::RunDir;
+use perjury_worker::trace::{Traffic, Wanted, copy_segments, stored_batches};
+use std::collections::BTreeSet;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+/// A broken cluster may have dozens of findings, and the first are the worst.
+const FINDINGS_MAX: usize = 8;
+
+/// Where a run may look.
+#[derive(Debug)]
+pub(crate) struct Sources {
+    /// The data of each broker, where it has Kafka's format and only Perjury's records.
+    data: Vec<(i32, PathBuf)>,
+    /// Whether others may write to the cluster.
+    is_shared: bool,
+}
+
+impl Sources {
+    pub(crate) fn of(plan: &RunPlan, driver: &dyn Driver) -> Sources {
+        let is_shared = !plan.cluster.is_known();
+        let data = driver
+            .nodes()
+            .into_iter()
+            .filter(|_| !is_shared)
+            .filter_map(|node| Some((node.0, driver.data_dir(node)?)));
+        Sources { data: data.collect(), is_shared }
+    }
+
+    /// Says whether the history has grown, and so has to be checked again.
+    pub(crate) fn trace(&self, dir: &RunDir, report: &Report) -> io::Result<bool> {
+        let capture = dir.path().join(perjury_worker::witness::CAPTURE);
+        let is_short = dir.history_bytes().map_err(io::Error::other)? < Some(LONG_HISTORY_BYTES);
+        let has_proof = |one: &&Finding| one.diagram.is_some();
+        if !is_short
+            || !report.findings.iter().any(|one| has_proof(&one))
+            || (self.is_shared && !capture.exists())
+        {
+            return Ok(false);
+        }
+        let history = perjury_intake::read_run(&dir.history_path(), &dir.id().to_string())
+            .map_err(io::Error::other)?;
+        let traffic = if capture.exists() {
+            Traffic::read(&capture, self.is_shared)?
+        } else {
+            Traffic::default()
+        };
+        let started = chrono::DateTime::parse_from_rfc3339(
+            history.header.started.as_deref().unwrap_or_default(),
+        )
+        .map_err(io::Error::other)?
+        .to_utc();
+        let mut traces = Vec::new();
+        for finding in report.findings.iter().filter(has_proof).take(FINDINGS_MAX) {
+            let cases = harm::cases(report, finding, &finding.anomaly);
+            let Some((example, folder)) = cases
+                .as_ref()
+                .and_then(|all| all.examples.first())
+                .zip(dir.trace_path(&finding.signature))
+            else {
+                continue;
+            };
+            let mut wanted = wanted::of(&history, finding, example);
+            let (requests, excerpt) = traffic.look_up(&mut wanted)?;
+            if !requests.is_empty() {
+                std::fs::create_dir_all(&folder)?;
+                std::fs::write(folder.join("requests.pcapng"), excerpt)?;
+            }
+            let replicas =
+                self.replicas(&folder, &wanted, &requests, started.timestamp_millis())?;
+            let Example { key, offset, value, .. } = example.clone();
+            let case = Case { finding: finding.signature.clone(), key, offset, value };
+            let mut trace = Trace {
+                case,
+                key: wanted.key,
+                offsets: wanted.offsets.into_iter().collect(),
+                requests,
+                replicas,
+                logged: Vec::new(),
+            };
+            trace.logged = logs::about(dir, started, finding, &trace).map_err(io::Error::other)?;
+            traces.extend(
+                (!trace.requests.is_empty() || !trace.replicas.is_empty()).then_some(trace),
+            );
+        }
+        append(dir, &history, traces)
+    }
+
+    fn replicas(
+        &self,
+        folder: &Path,
+        wanted: &Wanted,
+        requests: &[Request],
+        started_ms: i64,
+    ) -> io::Result<Vec<Replica>> {
+        let batches = || requests.iter().filter_map(Request::produce);
+        let others = BTreeSet::from_iter(
+            batches()
+                .map(|one| &one.key)
+                .chain(&wanted.other_keys)
+                .filter(|key| **key != wanted.key),
+        );
+        let mut offsets = wanted.offsets.clone();
+        offsets.extend(
+            batches().filter(|one| one.key == wanted.key).filter_map(|one| one.base_offset),
+        );
+        let mut all = Vec::new();
+        for (broker, data) in &self.data {
+            let to = folder.join(format!("segments/broker-{broker}"));
+            others.iter().try_for_each(|key| copy_segments(data, key, &to).map(drop))?;
+            if copy_segments(data, &wanted.key, &to)? {
+                match stored_batches(&to, wanted, &offsets, started_ms) {
+                    Ok(batches) => all.push(Replica { broker: *broker, batches }),
+                    Err(error) => tracing::debug!(%error, "the proof will lack a replica"),
+                }
+            }
+        }
+        Ok(all)
+    }
+}
+
+/// A capture is several times as large as its history, and most runs have nothing to look up in it.
+pub(crate) fn discard_capture_unless_needed(dir: &RunDir, report: &Report) {
+    if report.verdict == perjury_checker::Verdict::Valid && report.findings.is_empty() {
+        // Only runs behind the proxy have one.
+        let _ = std::fs::remove_file(dir.path().join(perjury_worker::witness::CAPTURE));
+    }
+}
+
+/// The rows have the time of the last one, so that nothing seems to have lasted longer.
+fn append(dir: &RunDir, history: &History, traces: Vec<Trace>) -> io::Result<bool> {
+    let (time, mut rows) = ((0..history.len()).rev().find_map(|row| history.time(row)), Vec::new());
+    for (index, trace) in
+        (history.first() + history.len() as u64..).zip(traces).filter(|_| !history.torn)
+    {
+        let value = Payload::Json(perjury_secrets::clean(serde_json::to_value(Testimony::Trace(
+            Box::new(trace),
+        ))?));
+        let (process, f) = (Some(Process::Cluster), F::parse(FUNCTION));
+        jsonl::write_event(
+            &mut rows,
+            &Event {
+                index,
+                time,
+                process,
+                kind: Kind::Info,
+                f,
+                value,
+                error: None,
+                ext: serde_json::Map::new(),
+            },
+        )?;
+    }
+    let mut file = std::fs::File::options().append(true).open(dir.history_path())?;
+    let length = file.metadata()?.len();
+    // Half a row would make the whole history look torn.
+    file.write_all(&rows)
+        .and_then(|()| file.sync_data())
+        .or_else(|error| file.set_len(length).and(Err(error)))?;
+    Ok(!rows.is_empty())
+}

@@ -1,0 +1,138 @@
+//! Copies the segments of a replica, and reads the batches of a case from the copy: the broker may go on to compact its own.
+
+use super::{Wanted, record};
+use perjury_cluster::stored;
+use perjury_history::trace::{Batch, Marker};
+use perjury_records::{Batches, Header};
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::{fs, io};
+
+/// A replica with more bytes or segments than this is left out.
+const BYTES_MAX: u64 = 32 << 20;
+const SEGMENTS_MAX: usize = 200;
+/// The log cleaner may replace a segment while they are copied.
+const ATTEMPTS: usize = 5;
+
+/// Copies the segments of a topic-partition under `data`, with their indexes of aborted transactions, to a folder of its name in `to`.
+/// Says whether it did.
+///
+/// # Errors
+/// When the copy cannot be written.
+pub fn copy_segments(data: &Path, key: &str, to: &Path) -> io::Result<bool> {
+    for _ in 0..ATTEMPTS {
+        let files = stored::segments(data, key);
+        let bytes: u64 = files.iter().filter_map(|file| Some(file.metadata().ok()?.len())).sum();
+        if files.is_empty() || files.len() > SEGMENTS_MAX || bytes > BYTES_MAX {
+            break;
+        }
+        let indexes =
+            files.iter().map(|file| file.with_extension("txnindex")).filter(|file| file.exists());
+        let read = files
+            .iter()
+            .cloned()
+            .chain(indexes)
+            .map(|file| Some((fs::read(&file).ok()?, file.file_name()?.to_owned())));
+        if let Some(all) =
+            read.collect::<Option<Vec<_>>>().filter(|_| stored::segments(data, key) == files)
+        {
+            fs::create_dir_all(to.join(key))?;
+            all.into_iter()
+                .try_for_each(|(content, name)| fs::write(to.join(key).join(name), content))?;
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The batches under `data` that span these `offsets`, and the markers that end their transactions if those are wanted. The history began
+/// `started_ms` after 1970.
+///
+/// # Errors
+/// When a segment cannot be read, or a batch that matters is damaged.
+pub fn stored_batches(
+    data: &Path,
+    wanted: &Wanted,
+    offsets: &BTreeSet<i64>,
+    started_ms: i64,
+) -> io::Result<Vec<Batch>> {
+    let (mut found, mut open) = (Vec::new(), BTreeSet::new());
+    for file in stored::segments(data, &wanted.key) {
+        let content = fs::read(&file)?;
+        let mut rest = &content[..];
+        while let Some((header, (bytes, more))) = Header::read(rest)
+            .and_then(|header| Some((header, rest.split_at_checked(header.size)?)))
+        {
+            rest = more;
+            let ends_one = header.is_control && open.remove(&header.producer_id);
+            if !ends_one
+                && offsets
+                    .range(header.base_offset..)
+                    .next()
+                    .is_none_or(|offset| *offset > header.last_offset)
+            {
+                continue;
+            }
+            open.extend(
+                (wanted.is_of_transactions && header.is_transactional && !header.is_control)
+                    .then_some(header.producer_id),
+            );
+            let damaged = || {
+                io::Error::other(format!(
+                    "the batch at offset {} of {} is damaged",
+                    header.base_offset,
+                    file.display()
+                ))
+            };
+            found.push(batch(
+                header,
+                &Batches::read(bytes.to_vec().into()).ok_or_else(damaged)?,
+                wanted,
+                started_ms,
+            ));
+        }
+    }
+    Ok(found)
+}
+
+fn batch(
+    header: Header,
+    Batches { records, .. }: &Batches,
+    wanted: &Wanted,
+    started_ms: i64,
+) -> Batch {
+    let Header {
+        base_offset,
+        last_offset,
+        count,
+        base_sequence,
+        producer_id,
+        producer_epoch,
+        partition_leader_epoch,
+        is_transactional,
+        ..
+    } = header;
+    // The key of a control record is a version and a type, of which 1 means commit.
+    let marker = records.first().filter(|one| one.control).map(|one| Marker {
+        is_commit: one.key.as_ref().and_then(|key| key.get(3)) == Some(&1),
+        time: header
+            .max_timestamp
+            .saturating_sub(started_ms)
+            .saturating_mul(1_000_000)
+            .saturating_add(999_999),
+    });
+    let own = records.iter().filter(|one| !one.control && wanted.offsets.contains(&one.offset));
+    let records = own.map(|one| record(one, &wanted.key)).collect();
+    Batch {
+        base_offset,
+        last_offset,
+        count,
+        base_sequence,
+        producer_id,
+        producer_epoch,
+        partition_leader_epoch,
+        is_transactional,
+        marker,
+        records,
+    }
+}
