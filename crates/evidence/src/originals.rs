@@ -3,7 +3,8 @@
 use crate::error::EvidenceError;
 use crate::redact::Redaction;
 use perjury_checker::finding::Finding;
-use perjury_history::{Event, Payload, witness};
+use perjury_history::witness::Testimony;
+use perjury_history::{History, HistoryBuilder, Payload};
 use perjury_store::RunDir;
 use serde_json::json;
 
@@ -63,13 +64,16 @@ Broker N is 10.0.0.N and client N is 10.64.0.N. A delayed request is there a sec
     }
 }
 
-/// Empties a row that quotes them.
-pub(crate) fn forget_trace(mut event: Event) -> Event {
-    if let Payload::Json(value) = &mut event.value
-        && event.f.as_str() == witness::FUNCTION
-        && value["what"] == "trace"
-    {
-        *value = json!({"what": "trace"});
+/// The history with the rows that quote them emptied; `None` if it has none.
+pub(crate) fn without_traces(history: &History) -> Option<History> {
+    let is_trace = |row: usize| matches!(Testimony::at(history, row), Some(Testimony::Trace(_)));
+    (0..history.len()).rfind(|row| is_trace(*row))?;
+    let mut builder = HistoryBuilder::new(history.marked_header().into_owned());
+    for (row, mut event) in history.events().enumerate() {
+        if is_trace(row) {
+            event.value = Payload::Json(json!({"what": "trace"}));
+        }
+        builder.push(&event);
     }
-    event
+    Some(builder.finish())
 }

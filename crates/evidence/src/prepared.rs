@@ -2,7 +2,7 @@
 //! Everything in a bundle comes from here, so no original data can leak.
 
 use crate::error::EvidenceError;
-use crate::originals::{Originals, forget_trace};
+use crate::originals::{Originals, without_traces};
 use crate::redact::{Cleaner, Dictionary, Redaction};
 use crate::shrunk::{Shrunk, shrunk};
 use crate::source::{Source, native};
@@ -111,15 +111,20 @@ impl Prepared {
             focus.as_ref().and_then(|one| one.finding(&before)),
             wanted.redaction,
         )?;
+        // A copy of a run has the rows without the files, and a ticket must cite only what its bundle holds.
+        let is_cited = focus
+            .as_ref()
+            .and_then(|one| harm::Harm::of(&before, one.finding(&before)?))
+            .is_some_and(|harm| harm.captured || !harm.segments.is_empty());
+        if originals.files.is_empty()
+            && (is_cited || !wanted.redaction.is_none())
+            && let Some(plain) = without_traces(&history)
+        {
+            (text, history) = native(plain, Path::new(&id))?;
+            before = same_as(&before, judged.check(&history), "requests and segments")?;
+        }
         let dir = dir.filter(|_| !filter.withholds_logs());
-        let mut lines = match &dir {
-            Some(dir) if before.is_of_application() => whole_output(dir, &history)?,
-            Some(dir) => match whole_output(dir, &history)? {
-                all if all.len() < LINES_MAX => all,
-                _ => lines(dir, &history, &windows(&history, &before, focus.as_ref()))?,
-            },
-            None => Vec::new(),
-        };
+        let mut lines = logged(dir.as_ref(), &history, &before, focus.as_ref())?;
         lines.iter_mut().for_each(|one| one.line.text = filter.text(&one.line.text).into());
         let configs = dir.as_ref().map(|dir| configs(dir, &filter)).unwrap_or_default();
         let mut cleaner =
@@ -235,6 +240,20 @@ pub(crate) fn windows(
         }
     }
     windows
+}
+
+/// All lines of the nodes, or those around the anomaly if they are too many.
+fn logged(
+    dir: Option<&RunDir>,
+    history: &History,
+    report: &Report,
+    focus: Option<&Focus>,
+) -> Result<Vec<Line>, EvidenceError> {
+    let Some(dir) = dir else { return Ok(Vec::new()) };
+    match whole_output(dir, history)? {
+        all if all.len() < LINES_MAX || report.is_of_application() => Ok(all),
+        _ => lines(dir, history, &windows(history, report, focus)),
+    }
 }
 
 /// All that was printed. An application's trials overlap, so no window of time belongs to one of them.
@@ -398,7 +417,7 @@ fn pseudonymous(cleaner: &mut Cleaner, history: &History) -> Vec<u8> {
     // Writing to memory cannot fail.
     let _ = jsonl::write_header(&mut out, &cleaner.header(&history.header));
     for event in history.events() {
-        let _ = jsonl::write_event(&mut out, &cleaner.event(forget_trace(event)));
+        let _ = jsonl::write_event(&mut out, &cleaner.event(event));
     }
     if history.torn {
         out.extend_from_slice(b"{\"index\":");

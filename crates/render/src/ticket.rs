@@ -159,7 +159,14 @@ fn opening(report: &Report, whole: &Report, subject: Option<Subject<'_>>) -> Vec
 /// All after the proof.
 fn closing(report: &Report, origin: &Origin, setup: &Rows, harm: &Harm) -> Vec<Block> {
     let mut blocks = vec![Block::Table(settings(report, origin, setup))];
-    let place = origin.bundle.as_ref().or(origin.run.as_ref()).filter(|_| origin.seed.is_some());
+    // A run has the name of any folder, and readers paste the command.
+    let is_word =
+        |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "_./-".contains(c));
+    let place = origin
+        .bundle
+        .as_ref()
+        .or(origin.run.as_ref())
+        .filter(|place| origin.seed.is_some() && is_word(place));
     let again = origin
         .command
         .clone()

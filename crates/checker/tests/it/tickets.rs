@@ -70,9 +70,9 @@ fn a_long_chain_keeps_its_fault_election_and_truncation() {
     report.findings[0].chain = steps.iter().enumerate().map(link).collect();
     let text = ticket(&report);
     for at in [0, 16, 17, 18, 19, 34] {
-        assert!(text.contains(&format!("| Event {at}. |")), "{at}: {text}");
+        assert!(text.contains(&format!(" s: Event {at}.\n")), "{at}: {text}");
     }
-    assert!(text.matches("| Event ").count() <= 8 && text.lines().count() <= 60, "{text}");
+    assert!(text.matches(" s: Event ").count() <= 8 && text.lines().count() <= 60, "{text}");
 }
 
 #[test]

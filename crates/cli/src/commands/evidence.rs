@@ -170,6 +170,15 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         (html.into_bytes(), name)
     } else {
         let made = bundle(source, &wanted, key.as_ref()).map_err(mended)?;
+        if let faults @ 4.. = made.report.coverage.faults_injected
+            && made.finding.is_some()
+            && made.header.plan["schedule"].is_array()
+            && !quiet
+        {
+            output::to_stderr(&format!(
+                "note    this run has {faults} faults; `perjury shrink --rerun` looks for a smaller one"
+            ));
+        }
         (made.bytes, made.file_name)
     };
     let out = args.out.clone().unwrap_or_else(|| name.into());

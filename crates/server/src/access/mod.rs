@@ -117,7 +117,7 @@ pub(crate) fn need(method: &Method, path: &str) -> Requirement {
         ["api", "v1", "campaigns" | "plans" | "histories", ..] if method == Method::POST => {
             Requirement::Role(Role::Run)
         }
-        ["api", "v1", "runs", _, _, "replay" | "report" | "stop" | "ticket"]
+        ["api", "v1", "runs", _, _, "replay" | "report" | "shrink" | "stop" | "ticket"]
             if method == Method::POST =>
         {
             Requirement::Role(Role::Run)

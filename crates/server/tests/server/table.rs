@@ -63,22 +63,25 @@ impl Row {
 const LOST: &str = "/api/v1/runs/{name}/{time}";
 
 /// The service itself, and runs.
+fn of(part: &str) -> (&'static str, &'static str) {
+    (String::leak(format!("{LOST}{part}")), String::leak(format!("{RUN}{part}")))
+}
+
 fn rows_of_runs() -> Vec<Row> {
-    let of = |part: &str| -> (&'static str, &'static str) {
-        (String::leak(format!("{LOST}{part}")), String::leak(format!("{RUN}{part}")))
-    };
     let read_run = |part: &str, ok: u16, query: &str| {
         let (path, asked) = of(part);
         let outside = String::leak(format!("/api/v1/runs/..%2f..%2fetc/passwd{part}"));
         row("get", path, String::leak(format!("{asked}{query}")), READ, ok).elsewhere(outside, 400)
     };
-    let (replay, ask_replay) = of("/replay");
+    let again = |part: &str| {
+        let outside = String::leak(format!("/api/v1/runs/..%2f../x{part}"));
+        row("post", of(part).0, of(part).1, RUNS, 422).elsewhere(outside, 400)
+    };
     let (share, ask_share) = of("/share");
     let (link, ask_link) = of("/share/{link}");
     let (ticket, ask_ticket) = of("/ticket");
     let (stop, ask_stop) = of("/stop");
     let (pin, ask_pin) = of("/pin");
-    let (report, ask_report) = of("/report");
     let (files, _) = of("/files/{*path}");
     vec![
         row("get", "/healthz", "/healthz", None, 200),
@@ -123,9 +126,9 @@ fn rows_of_runs() -> Vec<Row> {
         row("post", stop, ask_stop, RUNS, 409).elsewhere("/api/v1/runs/..%2f../x/stop", 400),
         row("put", pin, ask_pin, RUNS, 204).elsewhere("/api/v1/runs/..%2f../x/pin", 400),
         row("delete", pin, ask_pin, RUNS, 204).elsewhere("/api/v1/runs/..%2f../x/pin", 400),
-        row("post", replay, ask_replay, RUNS, 422).elsewhere("/api/v1/runs/..%2f../x/replay", 400),
-        row("post", of("/shrink").0, of("/shrink").1, RUNS, 422),
-        row("post", report, ask_report, RUNS, 422).elsewhere("/api/v1/runs/..%2f../x/report", 400),
+        again("/replay"),
+        again("/shrink"),
+        again("/report"),
         row("post", ticket, ask_ticket, RUNS, 409).elsewhere("/api/v1/runs/..%2f../x/ticket", 400),
         row("get", share, ask_share, RUNS, 200).elsewhere("/api/v1/runs/..%2f../x/share", 400),
         row("post", share, ask_share, RUNS, 400)

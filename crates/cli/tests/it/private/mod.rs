@@ -18,7 +18,7 @@ const TAG: &str = "hush";
 const SHORT: &str = "--nodes 1 --partitions 1 --concurrency 1 --rate 20 --time-limit 1s --recovery-time-limit 1s --final-time-limit 1s";
 
 /// How a secret, written `*`, is given to the options that take more than a word. `%` is a secret within a shell's words.
-const FORMS: [(&str, &str); 20] = [
+const FORMS: [(&str, &str); 21] = [
     ("client_command", "TOKEN=* sh driver.sh $MODE %"),
     ("X", "basic.auth.user.info=me:*"),
     ("X", "client.id=*"),
@@ -27,6 +27,7 @@ const FORMS: [(&str, &str); 20] = [
     ("command_config", "client.properties"),
     ("layout", "layout.toml"),
     ("cluster_set", "LICENCE=*"),
+    ("topic_set", "vendor.licence=*"),
     ("run", "echo {db} % $(cat printed) $INHERITED >&2; exit 1"),
     ("reset", "echo %"),
     ("feed", "echo {id} %"),

@@ -136,6 +136,15 @@ fn the_proof_of_a_late_end_has_the_order_of_its_segment() {
     }
     assert!(whole.join("requests.pcapng").is_file());
 
+    let copy = store.path().join("copy.zip");
+    perjury(&[
+        "evidence",
+        whole.join("history.jsonl").to_str().unwrap(),
+        "-o",
+        copy.to_str().unwrap(),
+    ]);
+    assert!(!ticket(&unpacked(&copy)).contains("segments"), "a history alone has none");
+
     let redacted = bundle(store.path(), LATE_END.0, "hosts");
     assert!(!redacted.join("requests.pcapng").exists() && !redacted.join("segments").exists());
     assert!(
