@@ -462,6 +462,8 @@ test("a campaign that shrinks shows its result and its trials in place of the ma
     conclusion: "1 fault, seen in 5 of 5",
     command: "perjury run --cluster kafka --workload txn --faults late-request --time-limit 10s",
     best: "shrink/2",
+    seen: 5,
+    of: 5,
     trials: [
       { run: "shrink/1", change: "without faults", faults: 0, showed: false },
       { run: "shrink/2", change: "only the first fault", faults: 1, showed: true },

@@ -91,7 +91,7 @@ enum Command {
     Replay(commands::replay::Replay),
     /// List the violations of all runs by cause, with how often each was seen.
     Findings(commands::findings::Args),
-    /// Reduce an invalid history to the few operations that show the violation.
+    /// Reduce an invalid history to the few operations that show the violation, or its run to a few faults.
     Shrink(commands::shrink::Args),
     /// Convert a history to JSONL, Jepsen's EDN or Parquet.
     Convert(commands::convert::Args),

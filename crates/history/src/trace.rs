@@ -186,6 +186,12 @@ impl Request {
         self.answered.is_some() && self.error.is_none()
     }
 
+    /// Whether consumers send it, and not producers.
+    #[must_use]
+    pub fn is_of_consumer(&self) -> bool {
+        matches!(self.body, Body::Fetch(_) | Body::Answer { .. }) || self.api == "OffsetCommit"
+    }
+
     /// Its body, if it is a Produce.
     #[must_use]
     pub fn produce(&self) -> Option<&Produce> {

@@ -5,7 +5,7 @@ use crate::execute::{self, Finished, Means, RunError};
 use crate::judge::CheckConfig;
 use crate::plan::{ClusterPlan, RunPlan};
 use crate::stop::Stop;
-use chrono::{DateTime, Utc};
+use chrono::{DateTime, SubsecRound, Utc};
 use perjury_cluster::{Cluster, MetadataProbe};
 use perjury_store::{RunDir, RunId, Store};
 use std::path::Path;
@@ -23,7 +23,10 @@ pub(crate) struct Start {
 
 impl Start {
     pub(crate) fn now() -> Start {
-        Start { origin: Instant::now(), at: Utc::now() }
+        let (now, exact) = (Instant::now(), Utc::now());
+        // A header has whole milliseconds, and lines of logs, markers and frames are placed in the history by that.
+        let at = exact.trunc_subsecs(3);
+        Start { origin: now - (exact - at).to_std().unwrap_or_default(), at }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::client::Setup;
 use crate::librdkafka::{COMMON, OF_CONSUMERS, OF_PRODUCERS};
-use crate::plan::{ClientSettings, Shape, WorkerPlan};
+use crate::plan::{ClientSettings, Shape, WorkerPlan, Workload};
 use std::collections::BTreeMap;
 
 impl WorkerPlan {
@@ -14,14 +14,12 @@ impl WorkerPlan {
             library: None,
             ..self.client.clone()
         };
-        let mut all = BTreeMap::new();
+        let (mut all, is_member) = (BTreeMap::new(), self.workload == Workload::Group);
         if self.client.library.is_some() {
-            all = crate::driver::settings::of_both(Setup {
-                bootstrap: "",
-                topic: &self.topic,
-                settings,
-                transactional: None,
-            });
+            all = crate::driver::settings::of_both(
+                Setup { bootstrap: "", topic: &self.topic, settings, transactional: None },
+                is_member,
+            );
         } else {
             let mut set =
                 |name: &str, value: &str| drop(all.insert(name.to_owned(), value.to_owned()));
@@ -31,6 +29,13 @@ impl WorkerPlan {
                 .chain(&OF_CONSUMERS)
                 .for_each(|(name, value)| set(name, value));
             set("message.timeout.ms", &settings.send_timeout_ms.to_string());
+            if is_member {
+                let member = crate::librdkafka::member::config("", "", None, settings);
+                let own = BTreeMap::from_iter(member.config_map());
+                own.into_iter()
+                    .filter(|(name, value)| !value.is_empty() && **name != *"client.id")
+                    .for_each(|(name, value)| set(name, value));
+            }
             if self.has_transactions() {
                 set("metadata.recovery.strategy", "none");
             }

@@ -54,7 +54,17 @@ impl Change {
         }
         match self {
             Change::WithoutFaults(all) => split(all, Change::WithoutFaults),
-            Change::WithoutSettings(all) => split(all, Change::WithoutSettings),
+            // What a fault does depends on the brokers' timers more often than on anything else.
+            Change::WithoutSettings(all) => match all
+                .iter()
+                .cloned()
+                .partition::<Vec<_>, _>(|place| place.starts_with(settings::OF_BROKERS))
+            {
+                (brokers, others) if brokers.is_empty() || others.is_empty() => {
+                    split(all, Change::WithoutSettings)
+                }
+                (brokers, others) => [others, brokers].map(Change::WithoutSettings).into(),
+            },
             _ => Vec::new(),
         }
     }

@@ -18,8 +18,10 @@ const OF_CLIENTS: [&str; 10] = [
     "/transactions",
 ];
 
+pub(super) const OF_BROKERS: &str = "/cluster/settings";
+
 /// Only where Perjury starts the brokers. Elsewhere a property may be what encrypts a login.
-const TABLES: [&str; 3] = ["/client/properties", "/cluster/settings", "/topic/configs"];
+const TABLES: [&str; 3] = ["/client/properties", OF_BROKERS, "/topic/configs"];
 
 /// The plan that `perjury run` makes for the same kind of cluster and the same workload.
 pub(super) fn plain(plan: &RunPlan) -> Option<RunPlan> {

@@ -70,9 +70,9 @@ fn reading(setup: Setup<'_>, group: &str, reset: &str) -> Result<Properties, Str
 }
 
 /// Those of producers and consumers together, without their names and addresses.
-pub(crate) fn of_both(setup: Setup<'_>) -> Properties {
-    let mut all =
-        Properties::from_iter([producer(setup), consumer(setup)].into_iter().flatten().flatten());
+pub(crate) fn of_both(setup: Setup<'_>, is_member: bool) -> Properties {
+    let reading = if is_member { member(setup, "", None) } else { consumer(setup) };
+    let mut all = Properties::from_iter([producer(setup), reading].into_iter().flatten().flatten());
     all.retain(|name, _| !["bootstrap.servers", "group.id"].contains(&name.as_str()));
     all
 }

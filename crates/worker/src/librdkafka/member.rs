@@ -97,7 +97,7 @@ fn identity_of(fac: &str, message: &str) -> Option<Identity> {
     }
 }
 
-fn config(
+pub(crate) fn config(
     bootstrap: &str,
     group: &str,
     instance: Option<&str>,

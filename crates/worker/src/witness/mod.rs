@@ -23,7 +23,7 @@ use std::fs::File;
 use std::io::BufWriter;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 /// The name of the capture in the directory of a run.
 pub const CAPTURE: &str = "wire.pcapng";
@@ -57,9 +57,7 @@ impl Witness {
     /// One for the clients behind this proxy. The history began at `started`.
     #[must_use]
     pub fn new(wire: Arc<Wire>, recorder: Arc<Recorder>, started: SystemTime) -> Self {
-        // The history's header has whole milliseconds.
         let origin = started.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        let origin = Duration::new(origin.as_secs(), origin.subsec_millis() * 1_000_000);
         let file = File::create(recorder.path().with_file_name(CAPTURE))
             .and_then(|file| Capture::new(BufWriter::new(file), origin));
         let file = file.inspect_err(|error| tracing::warn!(%error, "the run will lack {CAPTURE}"));

@@ -155,11 +155,8 @@ fn of_call(ctx: &Context<'_>, link: &Link, trace: &Trace, is_of_client: bool) ->
         .requests
         .iter()
         .filter(|one| one.client == process && during.contains(&Some(one.sent)));
-    if let Some(received) =
-        link.label.strip_prefix("received ").filter(|_| ctx.history.op(row) == Op::Txn)
-    {
-        let text =
-            format!("Consumer {process} had received {received} by the end of {}.", ctx.op(row));
+    if link.label.starts_with(super::chain::RECEIVE) && ctx.history.op(row) == Op::Txn {
+        let text = format!("Consumer {process} had {} by the end of {}.", link.label, ctx.op(row));
         return Some(Link { text, ..link.clone() });
     }
     if link.step != Step::Acknowledged || !own.any(|one| one.produce().is_some()) {

@@ -11,9 +11,8 @@ const SLOW_NS: i64 = 250_000_000;
 
 /// One step, or two for a request that arrived late. `is_overtaken` tells it at the time of its response.
 pub(super) fn tell(trace: &Trace, request: &Request, is_overtaken: bool) -> Vec<Told> {
-    let Request { client, broker, api, correlation_id, sent, .. } = request;
-    let is_read =
-        matches!(request.body, Body::Fetch(_) | Body::Answer { .. }) || api == "OffsetCommit";
+    let Request { client, broker, correlation_id, sent, .. } = request;
+    let is_read = request.is_of_consumer();
     let step =
         |kind, time, label, text| Told { is_read, ..link(request, kind, time, label, text).into() };
     let (name, mut details) = asked(trace, request);

@@ -43,7 +43,7 @@ const FORMS: [(&str, &str); 21] = [
 ];
 
 /// Options that exclude others, or need another cluster. Each has a case that names it.
-const APART: [&str; 3] = ["--layout", "--cluster-set", "--feed"];
+const APART: [&str; 4] = ["--layout", "--topic-set", "--cluster-set", "--feed"];
 
 /// A folder whose files and programs have secrets.
 struct Case {
@@ -237,8 +237,9 @@ fn the_commands_of_a_layout_and_of_a_watch_stay_private() {
     assert!(printed.contains("the command failed") && printed.contains(TAG), "{printed}");
     case.keeps_its_secrets("");
 
-    let mut planted = case
-        .planted(&["watch"], |option| option != "--client-command" && option != "--cluster-set");
+    let mut planted = case.planted(&["watch"], |option| {
+        !["--client-command", "--cluster-set", "--topic-set"].contains(&option)
+    });
     planted.extend(["--".into(), "echo".into(), case.filled("*")]);
     case.run(&format!("{on_a_cluster} watch -b {{bootstrap}}"), &planted, "");
     case.keeps_its_secrets("");
@@ -256,6 +257,14 @@ fn the_settings_and_the_output_of_the_users_broker_stay_private() {
         )
         .contains(TAG)
     );
+    case.keeps_its_secrets("");
+}
+
+#[test]
+fn a_setting_of_the_topic_that_the_broker_refuses_stays_private() {
+    let (_turn, mut case) = (turn(), Case::new());
+    let planted = case.planted(&["run"], |option| option == "--topic-set");
+    assert!(case.run(&format!("run --nemesis none -o json {SHORT}"), &planted, "").contains(TAG));
     case.keeps_its_secrets("");
 }
 

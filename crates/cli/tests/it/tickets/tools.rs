@@ -80,8 +80,11 @@ pub(super) fn confirm(bundle: &Path) {
         r"([\d.]+) s: Broker (\d+) (?:came back|became leader|truncated|logged|began to)(.*)",
         &text,
     ) {
+        // The file and the history read the clock one after the other.
+        let near =
+            [-0.001, 0.0, 0.001].map(|by| format!("[{:.3}", time.parse::<f64>().unwrap() + by));
         let lines = String::from_iter(
-            log(&broker).lines().filter(|line| line.contains(&format!("[{time}"))),
+            log(&broker).lines().filter(|line| near.iter().any(|time| line.contains(time))),
         );
         assert!(!lines.is_empty(), "broker {broker} logged nothing at {time}");
         all(r"((?:offset|epoch) \d+)", &rest)
