@@ -382,7 +382,7 @@ fn cut(chain: &[Link], events: usize) -> Vec<Link> {
     kept.into_iter().map(|(_, at)| chain[at].clone()).collect()
 }
 
-/// What a broker or a client wrote into its log, after its number.
+/// What a broker, a client or the proxy wrote down, after its name.
 fn logged(link: &Link) -> Option<String> {
     let whole = Vec::from_iter(link.line.as_ref()?.chars());
     // Kafka's long lines have their offsets and replicas late.
@@ -394,7 +394,7 @@ fn logged(link: &Link) -> Option<String> {
     );
     let who = link.node.map(|node| format!("broker {node}: "));
     let who = who.or_else(|| link.process.map(|process| format!("client {process}: ")));
-    Some(who.unwrap_or_default() + &line)
+    Some(who.unwrap_or_else(|| "proxy: ".into()) + &line)
 }
 
 /// What took part, and how it was set.

@@ -90,14 +90,12 @@ struct Trial {
     look: u32,
     faults: usize,
     showed: Option<bool>,
+    /// How many cases the finding had.
+    cases: u64,
+    /// Whether this change leaves it fewer chances, by its kind or because a run had at most half the cases.
+    lowers_odds: bool,
     took_ms: u64,
     command: Option<String>,
-}
-
-impl Trial {
-    fn lowers_odds(&self) -> bool {
-        self.change.lowers_odds(self.faults)
-    }
 }
 
 /// The state of the search. Its trials are the runs of its campaign.
@@ -190,8 +188,10 @@ impl Shrink {
     /// Notes how the last trial has ended. One that was cut short counts only if it shows the finding.
     pub(crate) fn learn(&mut self, dir: &RunDir, is_complete: bool, took: Duration) {
         let Some(trial) = self.trials.last_mut() else { return };
-        let showed =
-            dir.report().ok().flatten().is_some_and(|report| self.sought.among(&report).is_some());
+        let cases =
+            dir.report().ok().flatten().and_then(|report| Some(self.sought.among(&report)?.count));
+        let showed = cases.is_some();
+        trial.cases = cases.unwrap_or(0);
         trial.showed = (showed || is_complete).then_some(showed);
         trial.took_ms = Span(took).millis();
         let mut header = dir.header().ok().flatten().unwrap_or_default();
@@ -210,7 +210,18 @@ impl Shrink {
         let (change, plan) = second.or_else(|| self.cut(plans)).or_else(|| self.repeat(plans))?;
         let summary = change.to_string();
         let faults = plan.worker.schedule.len();
-        self.trials.push(Trial { change, look, faults, showed: None, took_ms: 0, command: None });
+        let lowers_odds = change.lowers_odds(faults)
+            || (look > 1 && self.trials.last().is_some_and(|last| last.lowers_odds));
+        self.trials.push(Trial {
+            cases: 0,
+            lowers_odds,
+            change,
+            look,
+            faults,
+            showed: None,
+            took_ms: 0,
+            command: None,
+        });
         Some(Resolved {
             name: plan.name.clone(),
             summary,
@@ -223,16 +234,30 @@ impl Shrink {
 
     /// Keeps or splits the last change, or returns it for another look.
     fn weigh(&mut self, plans: &[RunPlan]) -> Option<(Change, RunPlan)> {
+        // A timer that has its default again may leave a fault just enough time. The cases of a race vary too much to tell.
+        let has_outage = plans.last()?.worker.schedule.iter().any(|one| !one.is_of_requests());
+        let before = self.kept.last().map_or(0, |best| self.trials[*best].cases);
+        if let Some(last) =
+            self.trials.last_mut().filter(|last| matches!(last.change, Change::WithoutSettings(_)))
+        {
+            last.lowers_odds |= has_outage && (1..=before / 2).contains(&last.cases);
+        }
         let (last, plan) =
             self.trials.last().zip(plans.last()).filter(|_| self.counted_from.is_none())?;
-        let looks = if last.lowers_odds() {
+        let looks = if last.lowers_odds {
             LOOKS_AT_ODDS
         } else {
             1 + u32::from(last.took_ms.saturating_mul(AMPLE_RUNS) <= self.time_limit_ms)
         };
-        if last.showed != Some(true) && last.look > 1 && last.lowers_odds() {
-            // It needs luck, so the same will be true of whatever else is left.
-            self.open.clear();
+        if last.showed != Some(true) && last.look > 1 && last.lowers_odds {
+            // It needs luck, so fewer faults, clients or seconds would too.
+            self.open.retain(|one| matches!(one, Change::WithoutSettings(_)));
+            self.open.extend(
+                last.change
+                    .halves()
+                    .into_iter()
+                    .filter(|one| matches!(one, Change::WithoutSettings(_))),
+            );
         } else if last.showed != Some(true) {
             self.open.extend(last.change.halves());
             // A cluster that does not form will not with more faults either.
@@ -293,7 +318,7 @@ impl Shrink {
         let is_rare = of - seen >= MISSES_MAX;
         let fits = |trial: usize| self.left_ms() > self.cost_ms(trial, REPEATS);
         let bold =
-            self.kept.iter().position(|at| self.trials[*at].lowers_odds()).filter(|_| seen < of);
+            self.kept.iter().position(|at| self.trials[*at].lowers_odds).filter(|_| seen < of);
         let stronger = Change::Stronger
             .applied_to(plan)
             .filter(|other| is_rare && bold.is_none() && fits(best) && !plans.contains(other));

@@ -11,18 +11,19 @@ fn recorded() -> (RunPlan, Report) {
         .unwrap()
 }
 
-/// The search when it is over, and the plan that it ends on.
-fn search(
+/// The search when it is over, and the plan that it ends on. `shows` says whether a run has cases, or how many.
+fn search<C: Into<u64>>(
     (plan, report): &(RunPlan, Report),
     run_ms: u64,
-    mut shows: impl FnMut(&RunPlan) -> bool,
+    mut shows: impl FnMut(&RunPlan) -> C,
 ) -> (Shrink, Option<RunPlan>) {
     let mut shrink = ShrinkPlan::default().of("a/b".into(), plan, report).unwrap();
     let (mut next, mut plans) = (shrink.next(std::slice::from_ref(plan)), Vec::new());
     while let Some(Resolved { plan: tried, .. }) = next {
         assert!(tried.accesses().is_subset(&plan.accesses()));
         let trial = shrink.trials.last_mut().unwrap();
-        (trial.showed, trial.took_ms) = (Some(shows(&tried)), run_ms);
+        trial.cases = shows(&tried).into();
+        (trial.showed, trial.took_ms) = (Some(trial.cases > 0), run_ms);
         plans.push(tried);
         next = shrink.next(&plans);
     }
@@ -101,4 +102,18 @@ fn on_somebodys_cluster_no_property_is_dropped_and_no_load_is_added() {
         true
     });
     assert_eq!(best.unwrap().cluster.nodes, 3);
+}
+
+#[test]
+fn a_timer_stays_if_the_finding_barely_shows_without_it() {
+    let mut run = recorded();
+    let kill = run.1.availability.faults.iter().find(|one| one.f == "kill").unwrap().start;
+    run.1.findings[0].chain[0].time = kill;
+    let has_timer =
+        |plan: &RunPlan| plan.cluster.settings.expose().contains_key("broker.session.timeout.ms");
+    let mut barely = [2u8, 0].into_iter().cycle();
+    let (shrink, best) =
+        search(&run, 35_000, |plan| if has_timer(plan) { 9 } else { barely.next().unwrap() });
+    assert!(has_timer(&best.unwrap()) && shrink.count() == (5, 5), "{shrink:?}");
+    assert!(shrink.trials.iter().all(|one| one.change != Change::Stronger));
 }

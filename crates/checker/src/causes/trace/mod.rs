@@ -93,9 +93,10 @@ fn steps(ctx: &Context<'_>, finding: &Finding, trace: &Trace) -> Vec<Told> {
     }
     all.extend(trace.logged.iter().filter_map(|one| logged(one, &trace.key)).map(Told::from));
     all.order_by_key(|one| one.at);
-    if let Some(last) =
-        all.iter_mut().rfind(|one| one.link.process.is_some() && one.mark == Mark::Plain)
-    {
+    // The harm shows in the last read, or else in the last thing that a client learnt.
+    let of_clients =
+        all.iter_mut().filter(|one| one.link.process.is_some() && one.mark == Mark::Plain);
+    if let Some(last) = of_clients.max_by_key(|one| one.is_read) {
         last.mark = Mark::Damage;
     }
     all
