@@ -21,7 +21,7 @@ pub(crate) enum Output {
     Text,
     /// A JSON object with the schema `perjury.report/1`, `path` and `timings`.
     Json,
-    /// Markdown for a GitHub or Gitea issue, at most 60 lines.
+    /// Markdown for a GitHub or Gitea issue, at most 60 lines and a diagram.
     Markdown,
     /// Jira's wiki markup.
     Jira,

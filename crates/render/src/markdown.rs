@@ -1,4 +1,4 @@
-//! The report as Markdown of GitHub and Gitea: at most 60 lines, readable without attachments.
+//! The report as Markdown of GitHub and Gitea: at most 60 lines and a diagram, readable without attachments.
 
 use super::origin::Origin;
 use super::plain;
@@ -8,7 +8,7 @@ use super::ticket::{Block, fit};
 use perjury_report::catalogue::published::PUBLISHED;
 use perjury_report::report::Report;
 
-/// The report as Markdown, at most 60 lines, ending with a newline.
+/// The report as Markdown, ending with a newline.
 pub(crate) fn markdown(report: &Report, origin: &Origin, setup: &Rows) -> String {
     fit(report, origin, setup, block)
 }

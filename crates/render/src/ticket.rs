@@ -1,5 +1,5 @@
 //! The report as a ready-to-send ticket, independent of any tracker's markup: what became of the records, and for one finding what
-//! was expected, what happened, why, event by event, what the brokers logged, and how to reproduce it. At most 60 lines.
+//! was expected, what happened, why, event by event, what the brokers logged, and how to reproduce it. At most 60 lines and a diagram.
 
 use super::origin::Origin;
 use super::setup::Rows;
@@ -76,20 +76,27 @@ pub(crate) fn fit(
         .filter(|rank| harm.captured || **rank < Rank::Other)
         .count()
         .min(LINES_MAX);
-    let room = |has_logs, has_diagram| move |events| Room { events, has_logs, has_diagram };
+    let room = |has_logs| {
+        move |events| Room { events, has_logs, has_diagram: has_logs && events <= EVENTS_MAX }
+    };
     let fewer = || (decisive..=EVENTS_MAX.max(decisive)).rev();
     // The steps repeat what the diagram and the logs say, so those go before any decisive step does.
-    let rooms = (fewer().map(room(true, true)))
-        .chain(fewer().map(room(true, false)))
-        .chain(fewer().map(room(false, false)))
-        .chain((0..decisive).rev().map(room(false, false)));
+    let rooms = (fewer().map(room(true)))
+        .chain(fewer().map(room(false)))
+        .chain((0..decisive).rev().map(room(false)));
     let (first, last) = (opening(report, whole, subject), closing(report, origin, setup, &harm));
     let mut lines = Vec::new();
     for room in rooms {
         let proof = finding.map(|finding| proof(finding, &harm, room)).unwrap_or_default();
         lines = first.iter().chain(&proof).chain(&last).flat_map(&write).collect();
-        if lines.len() <= LINES_MAX {
-            break;
+        // Trackers show a picture in place of the diagram's lines.
+        let drawn = proof
+            .iter()
+            .filter(|block| matches!(block, Block::Diagram(_)))
+            .flat_map(&write)
+            .count();
+        if lines.len() - drawn <= LINES_MAX {
+            return inert(&(lines.join("\n") + "\n"));
         }
     }
     lines.truncate(LINES_MAX);

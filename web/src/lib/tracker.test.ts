@@ -19,7 +19,13 @@ describe("a filled form", () => {
     expect([jira.get("pid"), jira.get("issuetype"), jira.get("summary")]).toEqual(["7", "1", ticket.title]);
   });
 
-  it("loses its diagram first, and its end only if it must", () => {
+  it("leaves long settings to the evidence before anything else", () => {
+    const text = `${ticket.text}| brokers | ${"a.b=1, ".repeat(900)}|\nperjury run\n`;
+    const body = filled(formUrl(TRACKERS.github, "https://x.example/a/b", { ...ticket, text })).get("body");
+    expect(body).toContain(`${DRAWN}| a |\n| brokers | see report.md in the evidence |\nperjury run\n`);
+  });
+
+  it("loses its diagram next, and its end only if it must", () => {
     const drawn = ticket.text.replace("  A->>B: x\n", "  A->>B: x\n".repeat(200));
     const text = drawn + "| row |\n".repeat(400);
     const long = formUrl(TRACKERS.github, "https://x.example/a/b", { ...ticket, text });

@@ -48,12 +48,16 @@ const URL_MAX = 8000;
 /** The text below its heading, which the form has a field for. */
 const below = (text: string): string => text.slice(text.indexOf("\n") + 1).trimStart();
 
-/** Without the diagram: a table also lists the events. */
-const undrawn = (text: string): string => text.replace(/```mermaid\n[^`]*```\n+/, "");
+/** What a long ticket can do without, the least needed first. The evidence has the whole ticket. */
+const SPARE: [RegExp, string][] = [
+  [/^(\|+ ?(?:brokers|topic|clients) ?\|).{80,}$/gm, "$1 see report.md in the evidence |"],
+  [/```mermaid\n[^`]*```\n+/, ""],
+  [/From the logs:\n(```|\{noformat\})\n[^]*?\n\1\n+/, ""],
+];
 
 /**
  * The URL of a form with the ticket in it; null if the project's URL is invalid. A text that is too long loses its
- * diagram first, then its end.
+ * spare parts first, then its end.
  */
 export function formUrl(tracker: Tracker, project: string, ticket: { title: string; text: string }): string | null {
   let url: URL;
@@ -71,7 +75,7 @@ export function formUrl(tracker: Tracker, project: string, ticket: { title: stri
     return url.href.length <= URL_MAX;
   };
   let text = below(ticket.text);
-  if (!filled(text)) text = undrawn(text);
+  for (const [part, rest] of SPARE) if (!filled(text)) text = text.replace(part, rest);
   while (!filled(text)) text = `${text.slice(0, Math.floor(text.length * 0.9))}\n…`;
   return url.href;
 }

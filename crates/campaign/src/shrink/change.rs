@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
 /// A reader takes in this many faults at a glance, so settings are the next thing to cut.
-const FEW_FAULTS: usize = 3;
+pub(super) const FEW_FAULTS: usize = 3;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

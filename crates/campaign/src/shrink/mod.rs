@@ -9,8 +9,8 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
-use self::change::Change;
-use crate::campaign_store::Campaign;
+use self::change::{Change, FEW_FAULTS};
+use crate::campaign_store::{Campaign, RunState};
 use crate::matrix::Resolved;
 use perjury_checker::{Judgement, Report};
 use perjury_report::finding::Finding;
@@ -181,6 +181,12 @@ impl Shrink {
         Duration::from_millis(self.left_ms())
     }
 
+    /// Whether there is more that it could try.
+    #[must_use]
+    pub fn has_more(&self) -> bool {
+        !self.open.is_empty()
+    }
+
     fn left_ms(&self) -> u64 {
         self.time_limit_ms.saturating_sub(self.trials.iter().map(|one| one.took_ms).sum())
     }
@@ -283,7 +289,9 @@ impl Shrink {
     fn has_time_to_cut(&self) -> bool {
         let third = self.time_limit_ms / 3;
         let reserve = self.kept.last().map_or(0, |best| {
-            self.cost_ms(*best, REPEATS + 1).max(self.cost_ms(*best, 3 * REPEATS).min(third))
+            // Dozens of faults are no result, however often they repeat.
+            let runs = if self.trials[*best].faults > FEW_FAULTS { 2 } else { REPEATS + 1 };
+            self.cost_ms(*best, runs).max(self.cost_ms(*best, 3 * REPEATS).min(third))
         });
         self.counted_from.is_none() && self.left_ms() > reserve
     }
@@ -389,14 +397,18 @@ impl ShrinkResult {
     #[must_use]
     pub fn of(campaign: &Campaign) -> Option<ShrinkResult> {
         let shrink = campaign.shrink.as_deref()?;
-        let trials = Vec::from_iter(shrink.trials.iter().zip(&campaign.runs).map(|(one, run)| {
-            ShrinkTrial {
-                run: run.run.clone(),
-                change: one.change.to_string(),
-                faults: one.faults,
-                showed: one.showed,
-            }
-        }));
+        let trials = Vec::from_iter(
+            shrink
+                .trials
+                .iter()
+                .zip(campaign.runs.iter().filter(|run| run.state != RunState::Cancelled))
+                .map(|(one, run)| ShrinkTrial {
+                    run: run.run.clone(),
+                    change: one.change.to_string(),
+                    faults: one.faults,
+                    showed: one.showed,
+                }),
+        );
         let of_count = shrink.counted_from.map_or(0..0, |from| from..trials.len());
         let mut candidates =
             of_count.chain(shrink.kept.last().copied()).chain((0..trials.len()).rev());

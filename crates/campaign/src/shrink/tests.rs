@@ -68,6 +68,8 @@ fn faults_that_no_proof_names_are_found_among_all() {
     });
     assert_eq!(best.unwrap().worker.schedule.len(), 2);
     assert_eq!(search(&run, 2_000, |_| false).1, None);
+    let (slow, _) = search(&run, 65_000, |plan| plan.worker.schedule.len() > FEW_FAULTS);
+    assert!(slow.kept.len() > 1, "slow runs lose faults too");
 }
 
 #[test]

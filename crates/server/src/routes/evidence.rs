@@ -168,7 +168,7 @@ pub(crate) struct TicketQuery {
 pub(crate) struct Ticket {
     /// One line of at most 80 characters.
     title: String,
-    /// At most 60 lines in the tracker's markup, with the title as their heading.
+    /// At most 60 lines and a diagram in the tracker's markup, with the title as their heading.
     text: String,
     /// The file name of the downloaded evidence, which the text mentions as an attachment.
     attachment: String,

@@ -45,6 +45,8 @@ pub(super) fn run(args: &Args, run: &Path, quiet: bool) -> Result<ExitCode> {
             "To go on: perjury campaign resume {id} --store {}",
             stores::typed(root)
         ));
+    } else if !quiet && ended.shrink.as_ref().is_some_and(|one| one.has_more()) {
+        output::to_stderr("note    with a longer --time-limit, more would be tried");
     }
     let result = ShrinkResult::of(&ended).context("the campaign shrinks no run")?;
     output::write(&match args.output {
