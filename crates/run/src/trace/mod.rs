@@ -21,6 +21,9 @@ use std::path::{Path, PathBuf};
 
 /// A broken cluster may have dozens of findings, and the first are the worst.
 const FINDINGS_MAX: usize = 8;
+/// How many further partitions of a finding are kept, and with how many segments: a bundle holds 2,000 files.
+const PARTITIONS_MAX: usize = 9;
+const FEW_SEGMENTS: usize = 10;
 
 /// Where a run may look.
 #[derive(Debug)]
@@ -76,6 +79,9 @@ impl Sources {
                 continue;
             };
             let mut wanted = wanted::of(&history, finding, example);
+            // The totals of a ticket are about all its cases.
+            let places = cases.iter().flat_map(|all| &all.places).map(|place| place.key.clone());
+            wanted.other_keys.extend(places.filter(|key| self.is_small(key)).take(PARTITIONS_MAX));
             let (requests, excerpt) = traffic.look_up(&mut wanted)?;
             if !requests.is_empty() {
                 std::fs::create_dir_all(&folder)?;
@@ -99,6 +105,12 @@ impl Sources {
             );
         }
         append(dir, &history, traces)
+    }
+
+    fn is_small(&self, key: &str) -> bool {
+        self.data
+            .iter()
+            .all(|(_, data)| perjury_cluster::stored::segments(data, key).len() <= FEW_SEGMENTS)
     }
 
     fn replicas(

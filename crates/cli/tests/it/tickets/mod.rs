@@ -135,6 +135,13 @@ fn the_proof_of_a_late_end_has_the_order_of_its_segment() {
         assert!(text.contains(part), "{part}: {text}");
     }
     assert!(whole.join("requests.pcapng").is_file());
+    for [count] in all(r"In all: [^.]* on (\d) partitions", &text) {
+        assert!(
+            fs::read_dir(whole.join("segments/broker-1")).unwrap().count()
+                >= count.parse().unwrap(),
+            "{text}"
+        );
+    }
 
     let copy = store.path().join("copy.zip");
     perjury(&[
