@@ -60,7 +60,7 @@ pub(super) fn run(args: &Args, run: &Path, quiet: bool) -> Result<ExitCode> {
 pub(crate) fn text(result: &ShrinkResult, store: &Path) -> String {
     let mut lines = Vec::from_iter(result.trials.iter().map(|one| {
         let showed =
-            one.showed.map_or("cut short", |showed| if showed { "seen" } else { "not seen" });
+            one.showed.map_or("no result", |showed| if showed { "seen" } else { "not seen" });
         format!("{showed:<9} {}", one.change)
     }));
     lines.push(format!("\nFinding   {}\nResult    {}", result.finding, result.conclusion));
