@@ -38,9 +38,11 @@ pub fn command_line(plan: &RunPlan, clusters: &Clusters) -> Option<String> {
         }
     }
     // Without the proxy, the new run would have no capture of its requests.
-    let place = plan.cluster.placement;
-    if place.proxy && !crate::defaults::placement(&plan.cluster, &plan.worker).proxy {
-        settings.network = Some(if place.namespaces { Network::Both } else { Network::Proxy });
+    let (had, needed) =
+        (plan.cluster.placement, crate::defaults::placement(&plan.cluster, &plan.worker));
+    if had.proxy && !needed.proxy {
+        // Namespaces need root, so the command asks for them only if its faults do.
+        settings.network = Some(if needed.namespaces { Network::Both } else { Network::Proxy });
     }
     let mut words = vec!["perjury".to_owned(), "run".to_owned()];
     words.extend(settings.words());

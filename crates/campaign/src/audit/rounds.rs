@@ -145,7 +145,7 @@ fn exploration(audit: &Audit, last: Option<&RunPlan>, rng: &mut impl Rng) -> Opt
     let mut plans = Vec::from_iter(bases.iter().map(of_round));
     let drawn = draw_settings(audit, &mut plans, &strikes, rng);
     let aimed = strikes.lay_out(&swarm, &mut plans, rng);
-    let placement = place(&mut plans, kept);
+    let placement = place(&mut plans, kept, &swarm.on);
     let ends_cluster = loses_power || upgrade_ms > 0 || placement.disk_mib.is_some();
     let runs = plans.into_iter().zip(strikes.parts).zip(aimed.into_iter().zip(drawn));
     Some(Vec::from_iter(runs.map(|((plan, part), (strikes, mut drawn))| {
@@ -196,14 +196,21 @@ fn draw_settings(
 }
 
 /// Gives all plans the placement that any of them needs. That of a cluster which is `kept` stays.
-fn place(plans: &mut [RunPlan], kept: Option<&ClusterPlan>) -> Placement {
+///
+/// Only namespaces can cut the links between Kafka's brokers. A new cluster gets them if such a fault is switched `on`, even if its
+/// first round has no time for it: otherwise none of its later rounds could have one.
+fn place(plans: &mut [RunPlan], kept: Option<&ClusterPlan>, on: &[Action]) -> Placement {
     let join = |one: Placement, other: Placement| Placement {
         namespaces: one.namespaces || other.namespaces,
         proxy: one.proxy || other.proxy,
         disk_mib: one.disk_mib.or(other.disk_mib),
         clock: one.clock || other.clock,
     };
-    let needed = plans.iter().map(|plan| plan.cluster.placement).fold(Placement::default(), join);
+    let mut needed =
+        plans.iter().map(|plan| plan.cluster.placement).fold(Placement::default(), join);
+    let kinds = Vec::from_iter(on.iter().filter_map(|action| action.injection()));
+    needed.namespaces |= plans.iter().any(|plan| plan.cluster.driver == "kafka")
+        && Placement::for_faults(&kinds, true).namespaces;
     let placement = kept.map_or(needed, |cluster| cluster.placement);
     plans.iter_mut().for_each(|plan| plan.cluster.placement = placement);
     placement

@@ -150,3 +150,11 @@ fn the_command_that_a_report_shows_makes_the_same_run() {
         assert_eq!(replayed, plan, "{command}");
     }
 }
+
+#[test]
+fn that_command_keeps_the_proxy_and_needs_root_only_if_its_faults_do() {
+    let words = ["--seed", "7", "--network", "both", "--nemesis", "kill"];
+    let given = parsed(&words.map(str::to_owned));
+    let command = command_line(&resolved(&given, &given.settings), &Clusters::default()).unwrap();
+    assert!(command.contains("--network proxy"), "{command}");
+}

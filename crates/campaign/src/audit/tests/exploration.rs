@@ -84,6 +84,22 @@ fn a_long_audit_tries_the_whole_table_and_each_written_schedule_once() {
 }
 
 #[test]
+fn most_default_audits_of_kafka_partition_the_network() {
+    let mut with_network = survey();
+    with_network.possible.push(FaultType::Partition.into());
+    let (mut prepared, mut partitioned) = (0, 0);
+    for seed in 0..40 {
+        let (_, plans) = played(KAFKA, seed, &with_network, |_, _| ());
+        let cuts = |plan: &RunPlan| plan.worker.fault_kinds().contains(&FaultType::Partition);
+        let is_ready = |plan: &RunPlan| plan.cluster.placement.namespaces && !cuts(plan);
+        let is_new = |plan: &&RunPlan| plan.round.as_ref().unwrap().after == 0;
+        prepared += usize::from(plans.iter().filter(is_new).any(is_ready));
+        partitioned += usize::from(plans.iter().any(cuts));
+    }
+    assert!(prepared > 0 && partitioned > 20, "{prepared} and {partitioned} of 40");
+}
+
+#[test]
 fn written_schedules_can_be_switched_off() {
     let plan = AuditPlan { written_schedules: Some(false), ..lasting(30) };
     let (audit, _) = play(begun_as(&plan, KAFKA, 1).unwrap(), &survey(), |_, _| ());
