@@ -70,6 +70,14 @@ impl Context<'_> {
         fault.map(Election::After).or_else(successor).unwrap_or(Election::Absent)
     }
 
+    /// Whether the history shows that a topic-partition had one undisputed leader between two rows.
+    pub(crate) fn kept_its_leader(&self, key: &str, from: usize, to: usize) -> bool {
+        let times = self.history.time(from).zip(self.history.time(to));
+        times
+            .filter(|_| self.clock_doubt.is_none())
+            .is_some_and(|(from, to)| matches!(self.election(key, from, to), Election::Absent))
+    }
+
     /// What may have cut a log on which a case in these rows rests.
     pub(crate) fn election_for(&self, id: KeyId, rows: Rows, reach: Reach) -> Election<'_> {
         let (history, around, key) = (self.history, self.around, self.key(id));

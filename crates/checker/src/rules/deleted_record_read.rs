@@ -9,7 +9,8 @@
 //! reports a log start below that offset is also a case.
 //!
 //! A case is not sound if all replicas went down right after the deletion, if a former leader may have sent the
-//! `list-offsets` response, or if a follower that was cut off may have served the poll.
+//! `list-offsets` response, or if a follower that was cut off may have served the poll. There is no former leader where the history
+//! shows all leaders and faults, and none of them can have deposed one.
 
 use super::{
     Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
@@ -77,8 +78,11 @@ fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             continue;
         };
         if beginning < below {
-            let excuse = undone(ctx, deletion, ends.row)
-                .or_else(|| former_leader(ctx.deposed(&ends.key, deletion, ends.row)?));
+            let deposed = || {
+                let is_settled = ctx.kept_its_leader(&ends.key, deletion, ends.row);
+                (!is_settled).then(|| ctx.deposed(&ends.key, deletion, ends.row)).flatten()
+            };
+            let excuse = undone(ctx, deletion, ends.row).or_else(|| former_leader(deposed()?));
             tally.add(
                 Case::new(ctx.at_named(ends.row, &ends.key), &[deletion, ends.row]).excuse(excuse),
                 (ends, beginning, below, deletion),
