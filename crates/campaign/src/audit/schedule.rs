@@ -46,8 +46,8 @@ pub(super) fn warm_up_and_least_ms(workloads: &[Workload]) -> (u64, u64) {
     let of = |workload: &Workload| match workload {
         // A group takes some seconds to form, and to lose and gain its first members.
         Workload::Group | Workload::Share => (3_000, 9_000),
-        // So does the first topic to be created, used and deleted.
-        Workload::Admin => (3_000, 7_000),
+        // The first topic has to be created, used and deleted by then: later, a former leader may excuse what a deletion left.
+        Workload::Admin => (5_000, 9_000),
         _ => (1_000, 3_000),
     };
     workloads.iter().map(of).max().unwrap_or_default()
@@ -76,13 +76,15 @@ impl Strikes {
                 Threat::missing(swarm.audit, *workload).into_iter().filter_map(Threat::strike)
             {
                 let is_there = |(owner, other): &(usize, Strike)| {
-                    *other == strike && (*owner == at || !strike.kills_coordinator())
+                    *other == strike && (*owner == at || strike.target != Target::Coordinator)
                 };
                 if swarm.allows(strike) && !all.of_brokers.iter().any(is_there) {
                     all.add(at, strike);
                 }
             }
         }
+        // The others are about failovers, and should meet brokers that have been running for a while.
+        all.of_brokers.sort_by_key(|(_, strike)| strike.kills_all());
         let is_due = |one: &&Written| {
             one.is_due(swarm.audit) && one.faults.iter().all(|strike| swarm.allows(*strike))
         };

@@ -181,6 +181,10 @@ impl Strike {
         self.actions().any(|action| action == FaultKind::Kill)
     }
 
+    pub(super) fn kills_all(self) -> bool {
+        self.action == FaultKind::Kill && self.target == Target::All
+    }
+
     /// Whether it aims a kill at the coordinator of the workload's group.
     pub(super) fn kills_coordinator(self) -> bool {
         let is_hit = match self.target {

@@ -131,7 +131,7 @@ pub(super) struct Variable {
     pub(super) on: On,
     /// The workloads that it matters to; all if there is none.
     pub(super) workloads: &'static [Workload],
-    /// The other names under which a user may have decided it.
+    /// The other names under which a user may have decided it, and the settings that it is not drawn with.
     pub(super) also: &'static [&'static str],
 }
 
@@ -215,8 +215,11 @@ pub(super) static VARIABLES: &[Variable] = &[
     client("compression.codec", CODECS).also(&["compression.type"]),
     client("linger.ms", &["0", "30"]).also(&["queue.buffering.max.ms"]),
     client("max.in.flight.requests.per.connection", &["1"]).also(&["max.in.flight"]),
-    client("max.partition.fetch.bytes", &["4096"]).also(&["fetch.message.max.bytes"]),
-    client("fetch.min.bytes", &["65536"]),
+    client("max.partition.fetch.bytes", &["4096"])
+        .also(&["fetch.message.max.bytes", "fetch.min.bytes"]),
+    // With both, no response is ever full. Each fetch then waits in vain, and no consumer reaches the end of a log in time.
+    client("fetch.min.bytes", &["65536"])
+        .also(&["max.partition.fetch.bytes", "fetch.message.max.bytes"]),
     client("group.protocol", &["consumer"]).on(On::ConsumerProtocol).of(&[Group]).also(&[
         "partition.assignment.strategy",
         "session.timeout.ms",

@@ -31,9 +31,18 @@ fn can_depose(audit: &Audit) -> bool {
             .is_none_or(|survey| survey.nodes > 1 && survey.possible.contains(&pause))
 }
 
+/// Whether brokers claim to flush before they acknowledge. As long as one replica survives, nothing shows whether they do.
+fn claims_to_flush(audit: &Audit) -> bool {
+    audit.shows_recovery
+        && audit.wants(FaultKind::Kill.into())
+        && audit.bases.iter().all(|base| base.cluster.fsync_before_ack() == Some(true))
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Threat {
     Crash,
+    /// Every broker crashes at once.
+    CrashOfAll,
     /// A leader has appended a batch and crashes before it answers, so the retry meets one that has to recognise the batch from its log.
     CrashBeforeAnswer,
     /// A crash of any other broker leaves a group's offsets where they are.
@@ -53,13 +62,14 @@ pub(super) enum Threat {
 impl Threat {
     pub(super) fn to(promise: Promise, audit: &Audit) -> &'static [Threat] {
         use Threat::{
-            Cleaning, CoordinatorCrash, Crash, CrashBeforeAnswer, Late, LostAnswer, Outage,
-            PausedLeader, PowerLoss,
+            Cleaning, CoordinatorCrash, Crash, CrashBeforeAnswer, CrashOfAll, Late, LostAnswer,
+            Outage, PausedLeader, PowerLoss,
         };
         match promise {
             Promise::Durability if audit.bases.iter().any(tolerates_power_loss) => {
                 &[Crash, PowerLoss]
             }
+            Promise::Durability if claims_to_flush(audit) => &[Crash, CrashOfAll],
             Promise::Offsets if can_depose(audit) => &[Crash, PausedLeader],
             Promise::Compaction => &[Crash, Cleaning],
             Promise::Durability
@@ -119,6 +129,9 @@ impl Threat {
                 event: Some(Trigger::LostAck),
                 ..Strike::plain(FaultKind::Kill, Target::Involved)
             },
+            Threat::CrashOfAll => {
+                Strike { brief: true, ..Strike::plain(FaultKind::Kill, Target::All) }
+            }
             Threat::CoordinatorCrash => Strike::plain(FaultKind::Kill, Target::Coordinator),
             Threat::PausedLeader => Strike::plain(FaultKind::Pause, Target::Leader),
             Threat::PowerLoss => Strike {
@@ -142,6 +155,7 @@ impl Threat {
                 .struck
                 .iter()
                 .any(|one| one.action == FaultKind::Kill && one.event == Some(Trigger::LostAck)),
+            Threat::CrashOfAll => outcome.struck.iter().any(|one| one.kills_all()),
             Threat::CoordinatorCrash => outcome.struck.iter().any(|one| one.kills_coordinator()),
             Threat::Outage => {
                 let mut long = outcome.struck.iter().filter(|one| !one.brief);
@@ -162,6 +176,7 @@ impl std::fmt::Display for Threat {
         match self {
             Threat::Crash => f.write_str("a killed broker"),
             Threat::CrashBeforeAnswer => f.write_str("a leader killed before its Produce response"),
+            Threat::CrashOfAll => f.write_str("all brokers killed at once"),
             Threat::CoordinatorCrash => f.write_str("a killed group coordinator"),
             Threat::Outage => f.write_str("a broker outage"),
             Threat::PowerLoss => f.write_str("a power loss of the last in-sync replica"),

@@ -100,6 +100,18 @@ fn most_default_audits_of_kafka_partition_the_network() {
 }
 
 #[test]
+fn no_consumer_waits_for_more_bytes_than_it_may_be_sent() {
+    for settings in ["", "properties = { 'fetch.min.bytes' = 65536 }"] {
+        let begun = begun_as(&lasting(120), settings, 1).unwrap();
+        let plans = play(begun, &survey(), |_, _| ()).1;
+        let has = |plan: &RunPlan, name| plan.worker.client.properties.expose().contains_key(name);
+        let waiting = Vec::from_iter(plans.iter().filter(|plan| has(plan, "fetch.min.bytes")));
+        assert!(waiting.len() > 20);
+        assert!(!waiting.iter().any(|plan| has(plan, "max.partition.fetch.bytes")));
+    }
+}
+
+#[test]
 fn written_schedules_can_be_switched_off() {
     let plan = AuditPlan { written_schedules: Some(false), ..lasting(30) };
     let (audit, _) = play(begun_as(&plan, KAFKA, 1).unwrap(), &survey(), |_, _| ());

@@ -147,6 +147,18 @@ fn offsets_are_kept_only_after_a_paused_leader_if_there_can_be_one() {
 }
 
 #[test]
+fn brokers_that_claim_to_flush_keep_durability_only_if_all_were_killed_at_once() {
+    let (audit, _) = played("", 1, &survey(), |_, _| ());
+    let of_all = audit.turns[..3].iter().flat_map(|turn| &turn.strikes);
+    assert!(of_all.map(|(_, one)| one).any(|one| one.kills_all() && one.brief));
+    let spared = |_, outcome: &mut Outcome| outcome.struck.retain(|one| !one.kills_all());
+    let standings = ["", "cluster = 'kafka'"].map(|settings| {
+        standing(&scorecard(played(settings, 1, &survey(), spared).0), Promise::Durability)
+    });
+    assert_eq!(standings, [Standing::NotTested, Standing::Kept]);
+}
+
+#[test]
 fn after_its_survey_a_hanging_cluster_is_given_up_at_the_time_limit() {
     let (mut audit, plans) =
         begun_as(&lasting(1), "cluster = 'command'\nlayout = 'nodes.toml'", 1).unwrap();
