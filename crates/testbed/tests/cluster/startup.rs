@@ -24,7 +24,12 @@ fn a_taken_port_is_named() {
     for (id, what) in [(1, "kafka_addr"), (2, "raft_addr")] {
         let config = &cluster.configs[&id];
         let addr = if id == 1 { config.kafka_addr } else { config.raft_addr };
-        let _held = TcpListener::bind(addr).unwrap();
+        // A process that another test is starting may hold a copy of the socket that reserved this port, until it calls exec.
+        let bind = || {
+            let bound = TcpListener::bind(addr);
+            bound.inspect_err(|_| std::thread::sleep(std::time::Duration::from_millis(20))).ok()
+        };
+        let _held = std::iter::repeat_with(bind).take(500).flatten().next().unwrap();
         let (status, line) = ends(&cluster, id, cluster.command(id));
         assert_eq!(status.code(), Some(1));
         assert!(line.contains(what) && line.contains(&addr.to_string()), "{line}");
