@@ -81,7 +81,7 @@ fn two_bugs_are_two_findings() {
     }
 }
 
-/// An unedited run of a bug that looks like another, with the requests and segments that tell them apart.
+/// A run of a bug that looks like another, with the requests and segments that tell them apart.
 fn lookalike(cause: &str) -> Recorded {
     let file = format!("{}/tests/lookalikes/{cause}.jsonl.zst", env!("CARGO_MANIFEST_DIR"));
     Recorded::open(file.as_ref()).expect("a stored history")
