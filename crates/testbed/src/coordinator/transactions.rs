@@ -19,6 +19,9 @@ use crate::log::records::RecordView;
 /// Longest transaction timeout (Kafka's `transaction.max.timeout.ms`).
 const LONGEST: Duration = Duration::from_secs(15 * 60);
 
+/// An epoch that no producer has.
+const NO_EPOCH: i16 = -1;
+
 /// A topic and a partition.
 pub(crate) type TopicPartition = (String, i32);
 
@@ -49,7 +52,8 @@ impl Phase {
 pub(crate) struct Transaction {
     pub(crate) producer_id: i64,
     pub(crate) epoch: i16,
-    /// The epoch before; a producer that asks for a new one again still has it (KIP-360).
+    /// The epoch before; a producer that asks for a new one again still has it (KIP-360). It is
+    /// [`NO_EPOCH`] once another producer has taken the id over.
     previous_epoch: i16,
     pub(crate) timeout_ms: u64,
     /// Counts transactions.
@@ -248,15 +252,18 @@ impl Coordinators {
         if next.phase.is_ending() {
             return Ok(Init::Busy);
         }
+        // A caller without an epoch takes the id over. If its predecessor's epoch were kept, that
+        // one's next InitProducerId would pass for a retry, and both would write with one epoch.
+        let previous_epoch = if known.is_some() { next.epoch } else { NO_EPOCH };
         if next.phase == Phase::Ongoing && !self.switches.ignore_fencing() {
-            state.abort_and_fence(shard, id)?;
+            state.abort_and_fence(shard, id, previous_epoch)?;
             return Ok(Init::Busy);
         }
         if is_new || next.epoch >= i16::MAX - 1 {
             let Some(producer_id) = fresh else { return Ok(Init::NeedsId) };
-            next = Transaction { producer_id, previous_epoch: -1, ..Transaction::default() };
+            next = Transaction { producer_id, previous_epoch: NO_EPOCH, ..Transaction::default() };
         } else {
-            next.previous_epoch = next.epoch;
+            next.previous_epoch = previous_epoch;
             next.epoch += 1;
             if next.phase != Phase::Ongoing {
                 next.phase = Phase::Empty;
@@ -413,13 +420,13 @@ impl Coordinators {
                 // A successor counts from when it took over.
                 let began = *transaction.began.get_or_insert_with(Instant::now);
                 if began.elapsed() > Duration::from_millis(transaction.timeout_ms) {
-                    expired.push(id.clone());
+                    expired.push((id.clone(), transaction.epoch));
                 }
             }
         }
-        for id in expired {
+        for (id, epoch) in expired {
             tracing::warn!(id, "{}", events::TRANSACTION_TIMED_OUT);
-            if let Err(error) = state.abort_and_fence(shard, &id) {
+            if let Err(error) = state.abort_and_fence(shard, &id, epoch) {
                 tracing::debug!(%error, id, "timed-out transaction cannot be aborted yet");
             }
         }
@@ -437,11 +444,17 @@ impl Coordinators {
 }
 
 impl TransactionShard {
-    /// Aborts the open transaction of an id whose producer is gone, and fences that producer.
-    fn abort_and_fence(&mut self, shard: &Shard<Self>, id: &str) -> Result<i64, ResponseError> {
+    /// Aborts the open transaction of an id, and fences its producer. Only the holder of
+    /// `previous_epoch` may then ask for a new epoch.
+    fn abort_and_fence(
+        &mut self,
+        shard: &Shard<Self>,
+        id: &str,
+        previous_epoch: i16,
+    ) -> Result<i64, ResponseError> {
         let mut next = self.ids.get(id).cloned().unwrap_or_default();
         next.phase = Phase::Aborting;
-        next.previous_epoch = next.epoch;
+        next.previous_epoch = previous_epoch;
         next.epoch = next.epoch.saturating_add(1);
         self.store(shard, id, next)
     }

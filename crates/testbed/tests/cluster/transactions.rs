@@ -67,6 +67,22 @@ async fn a_new_incarnation_ends_what_the_old_one_left_and_fences_it() {
 }
 
 #[tokio::test]
+async fn a_fenced_producer_does_not_get_the_epoch_of_its_successor() {
+    let cluster = Cluster::start(&[]).await;
+    cluster.create_topic("queue", &[]).await;
+    let fenced = (ResponseError::ProducerFenced.code(), -1);
+    let idle = cluster.init_producer("writer", 60_000).await;
+    let busy = cluster.init_producer("writer", 60_000).await;
+    assert_eq!(cluster.bump_epoch(&idle).await, fenced);
+    cluster.begin(&busy, &["queue"]).await;
+    let heir = cluster.init_producer("writer", 60_000).await;
+    assert_eq!(cluster.bump_epoch(&busy).await, fenced);
+    // The owner may repeat its request, and gets the same epoch again.
+    assert_eq!(cluster.bump_epoch(&heir).await, (0, heir.epoch + 1));
+    assert_eq!(cluster.bump_epoch(&heir).await, (0, heir.epoch + 1));
+}
+
+#[tokio::test]
 async fn transactions_time_out_and_late_ends_are_not_taken_for_the_next_one() {
     let cluster = Cluster::start(&[]).await;
     cluster.create_topic("queue", &[]).await;

@@ -3,6 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
+use kafka_protocol::error::ResponseError;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::offset_commit_request::{
@@ -91,6 +92,24 @@ impl Cluster {
                 producer_id: response.producer_id.0,
                 epoch: response.producer_epoch,
             })
+        })
+        .await
+    }
+
+    /// Asks for the next epoch of a producer (KIP-360); returns the error code and the epoch.
+    pub(crate) async fn bump_epoch(&self, producer: &Producer) -> (i16, i16) {
+        let id = TransactionalId(StrBytes::from_string(producer.id.clone()));
+        let request = InitProducerIdRequest::default()
+            .with_transactional_id(Some(id))
+            .with_transaction_timeout_ms(60_000)
+            .with_producer_id(ProducerId(producer.producer_id))
+            .with_producer_epoch(producer.epoch);
+        eventually("a final response", || async {
+            let mut client = self.coordinator_client(&producer.id, Coordinated::Transaction).await;
+            let response = client.call(&request, 4).await.ok()?;
+            let error = ResponseError::try_from_code(response.error_code);
+            let is_final = matches!(error, None | Some(ResponseError::ProducerFenced));
+            is_final.then_some((response.error_code, response.producer_epoch))
         })
         .await
     }
