@@ -86,14 +86,7 @@ fn the_names_that_options_take_stay() {
         ("cluster", DRIVERS.into()),
         ("defect", Defect::ALL.map(Defect::as_str).into()),
         ("example-plan", EXAMPLE_PLANS.iter().map(|plan| plan.name).collect()),
-        (
-            "fault",
-            FaultType::BREAKING
-                .iter()
-                .chain(FaultType::OF_STORES)
-                .map(|fault| fault.as_str())
-                .collect(),
-        ),
+        ("fault", FaultType::injectable().map(|fault| fault.as_str()).collect()),
         ("format", FileFormat::ALL.iter().map(|format| format.as_str()).collect()),
         ("model", ModelName::ALL.map(ModelName::as_str).into()),
         ("named-plan", NAMED_RUNS.map(|run| run.name).into()),

@@ -24,6 +24,7 @@
 //! - There is no randomness here: the caller passes random choices as numbers.
 //! - Every wait has a bound.
 
+mod administration;
 mod client_id;
 mod clock;
 mod cluster;
@@ -87,7 +88,7 @@ pub use logs::{LineReader, LogCapture, LogFact, LogRing, log_level, prefixed, wi
 pub use node::NodeId;
 pub use operations::Operated;
 pub use own_topics::INTERNAL_TOPICS;
-pub use placement::{DISK_MIB, NodeCapabilities, Placement};
+pub use placement::{DISK_MIB, KafkaStorage, NodeCapabilities, Placement};
 pub use probe::{ClusterMetadata, KafkaProbe, MetadataProbe};
 pub use process::{ManagedProcess, ProcessSpec, SpawnError};
 pub use procfs::ProcessIdentity;

@@ -33,7 +33,7 @@ pub struct Operated {
 }
 
 impl Cluster {
-    /// Takes a partition's replica or leadership from the first of `nodes`, or upgrades all of them. `pick` chooses the successor.
+    /// Does maintenance on the first of `nodes`, or upgrades all of them. `pick` chooses the successor, the directory or the setting.
     pub async fn operate(
         &self,
         what: Maintenance,
@@ -42,8 +42,16 @@ impl Cluster {
         pick: u32,
     ) -> Operated {
         let failed = |why: String| Operated { seen: Err(why), restore: None };
-        if what == Maintenance::Upgrade {
-            return Operated { seen: self.upgrade(nodes, of.0).await, restore: None };
+        let lasting = match (what, nodes.first().copied()) {
+            (Maintenance::Upgrade, _) => Some(self.upgrade(nodes, of.0).await),
+            (Maintenance::Reassign | Maintenance::TransferLeadership, _) => None,
+            (_, None) => Some(Err("no node has that role".to_owned())),
+            (Maintenance::MoveLogDir, Some(node)) => Some(self.move_log_dir(node, of, pick).await),
+            (Maintenance::AlterTopic, Some(node)) => Some(self.alter(node, Some(of.0), pick).await),
+            (_, Some(node)) => Some(self.alter(node, None, pick).await),
+        };
+        if let Some(seen) = lasting {
+            return Operated { seen, restore: None };
         }
         let Some(now) = self.metadata().partition(of.0, of.1).cloned() else {
             return failed(format!("the metadata has no partition {}-{}", of.0, of.1));

@@ -17,16 +17,46 @@ pub struct NodeCapabilities {
     pub has_store: bool,
     /// It cannot live in a network namespace.
     pub needs_loopback: bool,
+    /// How it keeps its logs, if it is Apache Kafka.
+    pub kafka: Option<KafkaStorage>,
+}
+
+/// How the Apache Kafka that Perjury starts keeps its logs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KafkaStorage {
+    /// Its brokers share a folder as their remote storage.
+    pub is_tiered: bool,
+    /// Each broker has more than one log directory.
+    pub has_several_dirs: bool,
 }
 
 impl NodeCapabilities {
     /// Those of the embedded cluster's nodes.
-    pub const EMBEDDED: Self =
-        Self { peer_links: true, own_clock: true, has_store: false, needs_loopback: false };
+    pub const EMBEDDED: Self = Self {
+        peer_links: true,
+        own_clock: true,
+        has_store: false,
+        needs_loopback: false,
+        kafka: None,
+    };
 
     /// Whether such nodes can meet this fault in any placement.
-    pub(crate) fn allow(self, fault: FaultKind) -> Result<(), String> {
+    ///
+    /// # Errors
+    /// The reason why not, and what to do.
+    pub fn allow(self, fault: FaultKind) -> Result<(), String> {
+        let storage = self.kafka.unwrap_or_default();
         let why = match fault.domain() {
+            _ if FaultKind::OF_KAFKA.contains(&fault) && self.kafka.is_none() => {
+                "Perjury knows only Apache Kafka's files: give --cluster kafka"
+            }
+            _ if fault == FaultKind::LogDirFailure && !storage.has_several_dirs => {
+                "a broker ends with its only log directory: give --log-dirs 2"
+            }
+            _ if fault == FaultKind::StoreOutage && storage.is_tiered => return Ok(()),
+            _ if fault == FaultKind::StoreOutage && self.kafka.is_some() => {
+                "it has no remote storage: give --tiered-storage"
+            }
             _ if fault.is_of_store() && self.has_store => return Ok(()),
             _ if fault.is_of_store() => {
                 "it has no store: name one in a --layout that has the command `run`"
@@ -67,12 +97,15 @@ impl Placement {
         let network = faults
             .iter()
             .any(|fault| fault.domain() == FaultDomain::Network && !fault.is_of_store());
+        let needs_disk = |fault: &FaultKind| {
+            fault.domain() == FaultDomain::Disk && *fault != FaultKind::LogDirFailure
+        };
         let loss = faults.contains(&FaultKind::Loss);
         let namespaces = network && (root || loss);
         Self {
             namespaces,
             proxy: any(FaultDomain::Frames) || (network && !namespaces),
-            disk_mib: any(FaultDomain::Disk).then_some(DISK_MIB),
+            disk_mib: faults.iter().any(needs_disk).then_some(DISK_MIB),
             clock: any(FaultDomain::Clock),
         }
     }
@@ -102,6 +135,7 @@ impl Placement {
             FaultDomain::Frames => {
                 when(self.proxy, "there is no Kafka proxy in front of it: give --network proxy")
             }
+            FaultDomain::Disk if fault == FaultKind::LogDirFailure => Ok(()),
             FaultDomain::Disk => when(
                 self.disk_mib.is_some(),
                 "its data is on the host's disk: run as root with --own-disk",

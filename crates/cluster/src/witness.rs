@@ -143,7 +143,7 @@ impl FaultWitness {
             FaultKind::Restart => self
                 .judge_end()
                 .and_then(|end| self.judge_start().map(|start| format!("{end}; {start}"))),
-            FaultKind::LoseTail | FaultKind::BitFlip => self
+            FaultKind::LoseTail | FaultKind::BitFlip | FaultKind::LoseIndexes => self
                 .judge_end()
                 .and_then(|end| self.judge_sights().map(|seen| format!("{end}; {seen}"))),
             _ => self.judge_sights(),
@@ -184,7 +184,11 @@ impl FaultWitness {
         let port = match (&self.port, self.fault) {
             (
                 Some(port),
-                FaultKind::Kill | FaultKind::Stop | FaultKind::LoseTail | FaultKind::BitFlip,
+                FaultKind::Kill
+                | FaultKind::Stop
+                | FaultKind::LoseTail
+                | FaultKind::BitFlip
+                | FaultKind::LoseIndexes,
             ) => match port.state {
                 PortState::Refused => format!(", {} refuses connections", port.address),
                 PortState::Accepted => {

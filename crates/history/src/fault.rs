@@ -90,7 +90,7 @@ pub enum FaultType {
     IsolateLeader,
     /// Requests of one API lose their connection, so that clients retry, and reach the target when the fault is healed.
     LateRequest,
-    /// The targets lose their connections to the store of their layout, and get no new ones.
+    /// The targets cannot reach their remote storage, or the store of their layout.
     StoreOutage,
     /// The store of a layout gets the targets' requests, but its responses are held back.
     StoreStall,
@@ -100,6 +100,10 @@ pub enum FaultType {
     Throttle,
     /// Metadata responses name the previous leader of each partition.
     StaleMetadata,
+    /// SIGKILL, and files that a broker has to rebuild are removed or torn: indexes, snapshots, checkpoints and caches.
+    LoseIndexes,
+    /// One of a broker's log directories vanishes. It returns with a restart when the fault ends.
+    LogDirFailure,
 }
 
 /// The mechanism that a fault needs.
@@ -159,6 +163,14 @@ impl FaultType {
     /// The kinds that only brokers with an external store can meet.
     pub const OF_STORES: &[Self] = &[Self::StoreOutage, Self::StoreStall];
 
+    /// The kinds that need to know Apache Kafka's files.
+    pub const OF_KAFKA: &[Self] = &[Self::LoseIndexes, Self::LogDirFailure];
+
+    /// All kinds that some cluster can meet.
+    pub fn injectable() -> impl Iterator<Item = Self> {
+        [Self::BREAKING, Self::OF_STORES, Self::OF_KAFKA].into_iter().flatten().copied()
+    }
+
     /// Composite kinds that only plans use: each applies [`Self::injection`] to nodes that it chooses itself.
     const COMPOSED: [Self; 4] =
         [Self::Noop, Self::KillAll, Self::RollingRestart, Self::IsolateLeader];
@@ -166,10 +178,8 @@ impl FaultType {
     /// The name of every fault and every kind of maintenance that a plan can ask for, with what it does.
     pub fn described() -> impl Iterator<Item = (&'static str, &'static str)> {
         use strum::EnumMessage;
-        let faults = Self::BREAKING
-            .iter()
-            .chain(Self::OF_STORES)
-            .chain(&Self::COMPOSED)
+        let faults = Self::injectable()
+            .chain(Self::COMPOSED)
             .map(|one| (one.as_str(), one.get_documentation()));
         let planned = Maintenance::ALL.iter().map(|one| (one.as_str(), one.get_documentation()));
         faults.chain(planned).map(|(name, text)| (name, text.unwrap_or_default()))
@@ -199,6 +209,7 @@ impl FaultType {
                     | Self::Restart
                     | Self::LoseTail
                     | Self::BitFlip
+                    | Self::LoseIndexes
             )
         )
     }
@@ -247,6 +258,8 @@ impl FaultType {
             | Self::RollingRestart
             | Self::StoreOutage
             | Self::StoreStall
+            | Self::LoseIndexes
+            | Self::LogDirFailure
             | Self::IsolateLeader => false,
         }
     }
@@ -270,7 +283,7 @@ impl FaultType {
             | Self::Noop
             | Self::KillAll
             | Self::RollingRestart => FaultDomain::Process,
-            Self::LoseTail | Self::BitFlip => FaultDomain::Files,
+            Self::LoseTail | Self::BitFlip | Self::LoseIndexes => FaultDomain::Files,
             Self::Partition
             | Self::Isolate
             | Self::OneWayIn
@@ -295,7 +308,9 @@ impl FaultType {
             | Self::Throttle
             | Self::StaleMetadata
             | Self::CutFetch => FaultDomain::Frames,
-            Self::DiskFull | Self::DiskSlow | Self::DiskError => FaultDomain::Disk,
+            Self::DiskFull | Self::DiskSlow | Self::DiskError | Self::LogDirFailure => {
+                FaultDomain::Disk
+            }
             Self::ClockSkew => FaultDomain::Clock,
         }
     }
@@ -339,6 +354,8 @@ impl FaultType {
             Self::ClockSkew => "clock-skew",
             Self::StoreOutage => "store-outage",
             Self::StoreStall => "store-stall",
+            Self::LoseIndexes => "lose-indexes",
+            Self::LogDirFailure => "log-dir-failure",
             Self::Noop => "noop",
             Self::KillAll => "kill-all",
             Self::RollingRestart => "rolling-restart",
@@ -363,11 +380,12 @@ impl std::str::FromStr for FaultType {
             "power-loss" => return Ok(Self::LoseTail),
             _ => {}
         }
-        let all = || Self::BREAKING.iter().chain(Self::OF_STORES).copied().chain(Self::COMPOSED);
-        all().find(|kind| kind.as_str() == name).ok_or_else(|| {
-            let names: Vec<_> = Self::described().map(|(name, _)| name).collect();
-            format!("there is no fault {name:?}; the faults are: {}, none", names.join(", "))
-        })
+        Self::injectable().chain(Self::COMPOSED).find(|kind| kind.as_str() == name).ok_or_else(
+            || {
+                let names: Vec<_> = Self::described().map(|(name, _)| name).collect();
+                format!("there is no fault {name:?}; the faults are: {}, none", names.join(", "))
+            },
+        )
     }
 }
 
@@ -420,7 +438,7 @@ mod tests {
 
     #[test]
     fn names_are_read_back_and_unknown_ones_are_told_what_exists() {
-        for kind in FaultType::BREAKING.iter().copied().chain(FaultType::COMPOSED) {
+        for kind in FaultType::injectable().chain(FaultType::COMPOSED) {
             assert_eq!(kind.as_str().parse(), Ok(kind));
             assert_eq!(serde_json::to_value(kind).unwrap(), kind.as_str());
             assert_eq!(serde_json::from_value::<FaultType>(kind.as_str().into()).unwrap(), kind);

@@ -31,6 +31,7 @@ pub mod parts;
 pub mod printed;
 pub mod recovery;
 pub mod schema;
+pub mod tiers;
 pub mod trace;
 pub mod wellformed;
 pub mod wire;

@@ -10,11 +10,24 @@ pub enum Maintenance {
     TransferLeadership,
     /// Brokers are restarted with another version, one after the other.
     Upgrade,
+    /// A partition's replica moves to another log directory of its broker.
+    MoveLogDir,
+    /// A setting of the topic is changed while clients use it. It weakens no promise.
+    AlterTopic,
+    /// A setting of a running broker is changed, such as the number of its replica fetchers.
+    AlterBroker,
 }
 
 impl Maintenance {
     /// All of them.
-    pub const ALL: &[Self] = &[Self::Reassign, Self::TransferLeadership, Self::Upgrade];
+    pub const ALL: &[Self] = &[
+        Self::Reassign,
+        Self::TransferLeadership,
+        Self::Upgrade,
+        Self::MoveLogDir,
+        Self::AlterTopic,
+        Self::AlterBroker,
+    ];
 
     /// Its name in plans, histories and on the command line.
     #[must_use]
@@ -23,6 +36,9 @@ impl Maintenance {
             Self::Reassign => "reassign",
             Self::TransferLeadership => "transfer-leadership",
             Self::Upgrade => "upgrade",
+            Self::MoveLogDir => "move-log-dir",
+            Self::AlterTopic => "alter-topic",
+            Self::AlterBroker => "alter-broker",
         }
     }
 

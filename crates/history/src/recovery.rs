@@ -34,6 +34,8 @@ pub enum Task {
     Group,
     /// All replicas are in sync.
     Replicate,
+    /// A new consumer reads a log from its start to its end.
+    ReadBack,
 }
 
 /// A task that made no progress.
@@ -45,6 +47,9 @@ pub struct Stall {
     pub task: Task,
     /// The topic-partitions in which it was still to be done.
     pub keys: Vec<String>,
+    /// The offset that a read of each did not get past, if it is known.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub offsets: BTreeMap<String, i64>,
     /// The process that tried it last, unless it is the task of a group or of replicas.
     pub process: Option<u32>,
     /// The time of its last progress, in nanoseconds of the history.

@@ -314,8 +314,12 @@ fn line(history: &History, row: usize) -> String {
         return format!("[{}]{time} the end of the driver was noted", event.index);
     }
     // Its value is what the sentence of the case has told.
-    if perjury_history::recovery::Recovery::at(history, row).is_some() {
-        return format!("[{}]{time} the clients' recovery ended", event.index);
+    if let Some(recovery) = perjury_history::recovery::Recovery::at(history, row) {
+        let task = recovery.stalls.first().map(|stall| stall.task);
+        let is_final = task == Some(perjury_history::recovery::Task::ReadBack);
+        let what =
+            if is_final { "the final read was given up" } else { "the clients' recovery ended" };
+        return format!("[{}]{time} {what}", event.index);
     }
     let who = match event.process {
         Some(Process::Client(n)) => format!("client {n}"),

@@ -27,11 +27,12 @@ pub enum Promise {
     ShareDelivery,
     StableBrokers,
     Recovery,
+    TieredStorage,
 }
 
 impl Promise {
     /// All of them.
-    pub const ALL: [Promise; 16] = [
+    pub const ALL: [Promise; 17] = [
         Promise::Durability,
         Promise::NoDuplicates,
         Promise::Order,
@@ -48,6 +49,7 @@ impl Promise {
         Promise::ShareDelivery,
         Promise::StableBrokers,
         Promise::Recovery,
+        Promise::TieredStorage,
     ];
 
     /// Its name, what it means, and the anomaly whose rule says whether a configuration makes it.
@@ -105,6 +107,11 @@ impl Promise {
                 "recovery",
                 "Clients, groups and replicas work again once faults are healed.",
                 "stuck-producer",
+            ],
+            Promise::TieredStorage => [
+                "tiered storage",
+                "Records that are only in remote storage can be read, unchanged.",
+                "unreadable-log",
             ],
             Promise::RecoveryTime => [
                 "recovery time",

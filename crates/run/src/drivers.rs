@@ -46,6 +46,13 @@ pub async fn fetch(plan: &ClusterPlan, console: &dyn Console) -> Result<(), RunE
                 .await
                 .map_err(|e| RunError::Preflight(e.to_string()))?;
         }
+        if plan.is_tiered() {
+            kafka::install_tiered_storage(version, &kafka::cache_dir(), &|text| {
+                console.print(text)
+            })
+            .await
+            .map_err(|e| RunError::Preflight(e.to_string()))?;
+        }
     }
     if let Some(file) = &plan.compose {
         console.print(&format!(
@@ -160,6 +167,7 @@ pub async fn driver(
             let mut options = KafkaOptions::new(version, libs, java);
             options.nodes = plan.nodes as usize;
             options.separate_controller = plan.separate_controller;
+            options.log_dirs = plan.log_dirs.unwrap_or(1);
             options.settings = settings;
             let with_jars = |to: &String| (to.clone(), kafka::libs_dir(&kafka::cache_dir(), to));
             options.upgrade = plan.upgrade_to.as_ref().map(with_jars);

@@ -43,6 +43,7 @@ mod scenarios;
 mod settings;
 mod sources;
 mod stop;
+mod storage;
 mod survey;
 mod topics;
 mod trace;

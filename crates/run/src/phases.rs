@@ -20,7 +20,7 @@ use perjury_worker::recorder::{Draft, Recorder, RecorderError};
 use perjury_worker::session::Shared;
 use perjury_worker::witness::Witness;
 use perjury_worker::workloads::FinalPhase;
-use perjury_worker::{nemesis, recovery, workloads};
+use perjury_worker::{nemesis, recovery, tiers, workloads};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::Receiver;
@@ -356,6 +356,20 @@ async fn work(
     showing(recovering, console, || Phase::of_clients("recovering", shared))
         .await
         .map_err(Interruption::Session)?;
+    if shared.plan.topic.is_tiered() {
+        let waiting = tiers::await_remote(shared, cluster, early);
+        let phase = || Phase::of_clients("waiting for remote storage", shared);
+        console.print(&match showing(waiting, console, phase).await? {
+            Ok(0) => {
+                "note    no record has left the brokers' own disks, so remote reads are not tested"
+                    .to_owned()
+            }
+            Ok(count) => format!("tiered  {count} offsets are only in remote storage"),
+            Err(why) => {
+                format!("note    it is not known which records are only in remote storage: {why}")
+            }
+        });
+    }
     let is_cut = stop.early.is_cancelled();
     let last = async {
         let movable = plan.cluster.may_move_leaders().then_some(cluster.as_ref());

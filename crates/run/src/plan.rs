@@ -25,6 +25,9 @@ pub struct ClusterPlan {
     /// Whether they are only brokers, and one more process is their controller.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub separate_controller: bool,
+    /// How many log directories each has, unless it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log_dirs: Option<u32>,
     /// The program of a node; the running `perjury` itself when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub binary: Option<PathBuf>,
@@ -189,6 +192,7 @@ impl ClusterPlan {
             }
         }
         self.validate_controller()?;
+        self.validate_storage()?;
         if self.driver == "tansu" && self.nodes != 1 {
             return Err("Tansu runs as one node here: give --nodes 1".to_owned());
         }
@@ -397,6 +401,7 @@ impl RunPlan {
             ));
         }
         self.validate_maintenance()?;
+        self.validate_tiers()?;
         self.worker.validate()
     }
 
@@ -408,8 +413,18 @@ impl RunPlan {
                 Action::Maintenance(Maintenance::Upgrade) if self.cluster.upgrade_to.is_none() => {
                     "give --upgrade-to VERSION"
                 }
+                Action::Maintenance(Maintenance::AlterTopic | Maintenance::AlterBroker)
+                    if self.cluster.driver == "testbed" =>
+                {
+                    "the embedded cluster does not change these settings; give --cluster kafka"
+                }
                 Action::Maintenance(_) if self.cluster.driver == "testbed" => {
                     "the embedded cluster does not move replicas; give --cluster kafka"
+                }
+                Action::Maintenance(Maintenance::MoveLogDir)
+                    if self.cluster.storage().is_some_and(|one| !one.has_several_dirs) =>
+                {
+                    "give --log-dirs 2"
                 }
                 Action::Maintenance(_) if self.cluster.outlives_runs() && !self.cluster.own => {
                     "Perjury did not start this cluster; give --i-own-this-cluster if you are allowed to change it"

@@ -8,6 +8,7 @@ use crate::plan::{ClusterPlan, DRIVERS, RunPlan};
 use crate::scenarios::NamedRun;
 use crate::settings::{Network, Settings};
 use crate::values::{Clients, Pair, Span};
+use perjury_cluster::drivers::kafka::REMOTE_STORAGE;
 use perjury_cluster::{DISK_MIB, FaultSettings, Placement};
 use perjury_history::{Acks, IsolationLevel};
 use perjury_secrets::{is_reference, is_secret_name};
@@ -206,6 +207,7 @@ impl Settings {
         let mut plan =
             ClusterPlan::new(driver, self.nodes.unwrap_or(if driver == "tansu" { 1 } else { 3 }));
         plan.separate_controller = self.separate_controller == Some(true);
+        plan.log_dirs = self.log_dirs;
         // A node runs in a folder of its own. A bare name is looked up in PATH.
         let anchored = |path: std::path::PathBuf| {
             std::path::absolute(&path)
@@ -220,6 +222,12 @@ impl Settings {
         }
         plan.upgrade_to.clone_from(&self.upgrade_to);
         plan.settings = joined(&self.cluster_set).into();
+        if driver == "kafka" && self.tiered_storage == Some(true) {
+            plan.settings
+                .expose_mut()
+                .entry(REMOTE_STORAGE.into())
+                .or_insert_with(|| "true".into());
+        }
         for (name, value) in SHARE_TIMERS
             .into_iter()
             .filter(|_| driver == "kafka" && self.workload == Some(Workload::Share))
@@ -325,6 +333,9 @@ impl Settings {
             isolation_level: isolation.unwrap_or(usual),
             send_timeout_ms: timeout.unwrap_or(10_000),
             record_size: self.record_size.unwrap_or(0),
+            varied_records: self.varied_records == Some(true),
+            mixed_protocols: self.mixed_protocols == Some(true),
+            member_size: self.member_size,
             properties: properties.into(),
             skipped,
             ..ClientSettings::default()
@@ -370,7 +381,7 @@ impl Settings {
             ),
         ];
         let open = open.into_iter().filter(|(_, is_set)| is_attached && !is_set);
-        Ok(TopicSettings {
+        let mut topic = TopicSettings {
             inherited: open.map(|(setting, _)| setting).collect(),
             like: self.like_topic.clone(),
             topic: format!("perjury-{}", workload.as_str()),
@@ -379,7 +390,11 @@ impl Settings {
             min_insync_replicas: min_insync.unwrap_or(replicas / 2 + 1),
             unclean_leader_election: unclean == Some(true),
             configs,
-        })
+        };
+        if self.tiered_storage == Some(true) {
+            topic.tier();
+        }
+        Ok(topic)
     }
 
     fn nemeses(&self, cluster: &ClusterPlan) -> Result<Vec<Action>, String> {

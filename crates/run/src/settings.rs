@@ -68,6 +68,9 @@ pub struct Settings {
     /// Give Apache Kafka a controller of its own, which no fault hits. It then elects leaders while most brokers are down.
     #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLUSTER)]
     pub separate_controller: Option<bool>,
+    /// Number of log directories of each broker of Apache Kafka [default: 1].
+    #[arg(long, value_name = "NUMBER", help_heading = CLUSTER)]
+    pub log_dirs: Option<u32>,
     /// Path of the program that a node runs. CHRONIK_SERVER and TANSU_SERVER also name it.
     #[arg(long, value_name = "PATH", help_heading = CLUSTER)]
     pub binary: Option<PathBuf>,
@@ -232,6 +235,15 @@ pub struct Settings {
     /// Pad records to random sizes up to this one; 0 pads none [default: 0].
     #[arg(long, value_name = "BYTES", help_heading = CLIENTS)]
     pub record_size: Option<usize>,
+    /// Also send records that are keyless, empty, binary or near the size limit, or have many headers or odd timestamps.
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLIENTS)]
+    pub varied_records: Option<bool>,
+    /// Let one member of the workload group use the protocol of KIP-848, and the others the classic one.
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLIENTS)]
+    pub mixed_protocols: Option<bool>,
+    /// Pad what the coordinator stores about each member of the workload group, so that a few members weigh as much as hundreds.
+    #[arg(long, value_name = "BYTES", help_heading = CLIENTS)]
+    pub member_size: Option<u16>,
     /// Time that the cluster must not exceed, such as gap_ms=5000. Repeatable; exceeding it is a violation.
     ///
     /// Names: gap_ms (no write is acknowledged), election_ms, recovery_ms, stuck_ms (one operation takes this long),
@@ -252,6 +264,11 @@ pub struct Settings {
     #[serde(with = "table")]
     #[schemars(with = "Option<BTreeMap<String, String>>")]
     pub topic_set: Option<Vec<Pair>>,
+    /// Move records to remote storage within seconds, and read them back from there.
+    ///
+    /// With --cluster kafka the brokers get Kafka's LocalTieredStorage. Any other cluster must have tiered storage enabled.
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = TOPIC)]
+    pub tiered_storage: Option<bool>,
     /// Replicas of each partition [default: one per node, at most 3; or a running cluster's default.replication.factor].
     #[arg(long, help_heading = TOPIC)]
     pub replication_factor: Option<i32>,

@@ -61,7 +61,8 @@ pub(crate) async fn take(
         (!names.is_empty()).then(|| format!("The cluster does not serve {}.", names.join(", ")))
     };
     let protocol = plan.worker.client.properties.expose().get("group.protocol");
-    let is_classic = protocol.is_none_or(|protocol| protocol != "consumer");
+    let is_classic = protocol.is_none_or(|protocol| protocol != "consumer")
+        && !plan.worker.client.mixed_protocols;
     let unsupported = Workload::ALL
         .into_iter()
         .filter_map(|one| Some((one.as_str().to_owned(), lacking(needs(one, is_classic))?)));

@@ -51,6 +51,11 @@ impl Setup<'_> {
         self.settings.send_timeout_ms.min(self.transactional.map_or(u64::MAX, |own| own.timeout_ms))
     }
 
+    /// How far in the future a timestamp may be. A broker keeps a segment on its own disk until all its timestamps have passed.
+    fn future_ms(self) -> u32 {
+        if self.topic.is_tiered() { 3_000 } else { crate::varied::FUTURE_MS }
+    }
+
     /// The group of a consumer whose partitions are assigned by hand.
     pub(crate) fn group(self) -> String {
         self.transactional
@@ -113,6 +118,7 @@ pub struct Client {
     pub(crate) pair: Box<dyn Pair>,
     send_limit: Duration,
     record_size: usize,
+    varied: Option<u32>,
     /// By up to how many milliseconds the timestamps of its records are ahead, so that they are not in the order of their offsets.
     pub(crate) ahead_ms: Option<u32>,
     /// Whether it waits for records that were enqueued together before it enqueues more.
@@ -144,6 +150,7 @@ impl Client {
             pair,
             send_limit: Duration::from_millis(setup.send_timeout_ms()) + Duration::from_secs(5),
             record_size: setup.settings.record_size,
+            varied: setup.settings.varied_records.then(|| setup.future_ms()),
             ahead_ms: None,
             awaits_bursts: false,
             positions: BTreeMap::new(),
@@ -166,7 +173,7 @@ impl Client {
         values: &[i64],
         tombstone: bool,
     ) -> Sending {
-        let Client { sequence, record_size, ahead_ms, .. } = *self;
+        let Client { sequence, record_size, ahead_ms, varied, .. } = *self;
         let answers = self.pair.send(Batch {
             topic,
             partition,
@@ -176,6 +183,7 @@ impl Client {
             sequence,
             record_size,
             ahead_ms,
+            varied,
             is_awaited: self.awaits_bursts,
         });
         self.sequence += values.len() as u64;

@@ -32,10 +32,12 @@ pub mod seam;
 mod segments;
 mod sends;
 pub mod session;
+pub mod tiers;
 pub mod trace;
 mod traffic;
 pub mod transaction_ops;
 pub mod transactions;
+mod varied;
 pub mod witness;
 pub mod workloads;
 

@@ -71,9 +71,14 @@ impl Shared {
                 self.setup(),
                 |setup| Ok(Box::new(driver.member(setup, group, instance)?)),
             ),
-            None => witness::member(self.owner(&LIBRDKAFKA, process), self.setup(), |setup| {
-                Ok(Box::new(LocalMember::new(setup, group, instance)?))
-            }),
+            None => {
+                let settings = &crate::member::settings(&self.plan, process);
+                witness::member(
+                    self.owner(&LIBRDKAFKA, process),
+                    Setup { settings, ..self.setup() },
+                    |setup| Ok(Box::new(LocalMember::new(setup, group, instance)?)),
+                )
+            }
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Rebalances happen inside of polls. A poll ends with the rebalance that it served: what comes
 //! afterwards belongs to the next poll, so that no operation holds records of two assignments.
 
-use crate::plan::ClientSettings;
+use crate::plan::{ClientSettings, WorkerPlan};
 use crate::seam::{AskError, Polled, Subscriber};
 pub use crate::seam::{CommitError, GroupEvent, Identity};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +31,24 @@ pub(crate) const INSTANCE: &str = "group.instance.id";
 /// The instance of the member of this thread, if members are static.
 pub(crate) fn instance(settings: &ClientSettings, thread: u32) -> Option<String> {
     settings.properties.expose().get(INSTANCE).map(|given| format!("{given}-{thread}"))
+}
+
+/// The settings of the member that this process is. A coordinator converts a group whenever its last member of KIP-848 leaves, and when
+/// one joins again.
+pub(crate) fn settings(plan: &WorkerPlan, process: u32) -> ClientSettings {
+    const OF_CLASSIC: [&str; 3] =
+        ["heartbeat.interval.ms", "partition.assignment.strategy", "session.timeout.ms"];
+    let mut own = plan.client.clone();
+    let properties = own.properties.expose_mut();
+    if plan.client.mixed_protocols && process.is_multiple_of(plan.concurrency + 1) {
+        properties.retain(|name, _| !OF_CLASSIC.contains(&name.as_str()));
+        properties.insert("group.protocol".into(), "consumer".into());
+    }
+    // Under both protocols the coordinator stores a member's rack, and no broker is in this one.
+    properties.extend(
+        plan.client.member_size.map(|size| ("client.rack".into(), "r".repeat(size.into()))),
+    );
+    own
 }
 
 impl Member {
@@ -116,5 +134,23 @@ impl Member {
     /// Leaves the group and ends, within bounded time.
     pub async fn close(self) {
         self.consumer.close().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_processes_of_the_first_thread_use_the_new_protocol() {
+        let mut plan = crate::plan::tests::plan(1);
+        (plan.client.mixed_protocols, plan.client.member_size) = (true, Some(9));
+        plan.client.properties.expose_mut().insert("session.timeout.ms".into(), "7000".into());
+        let names =
+            |process| Vec::from_iter(settings(&plan, process).properties.expose().keys().cloned());
+        for (first, other) in [(0, 1), (5, 6), (10, 14)] {
+            assert_eq!(names(first), ["client.rack", "group.protocol"]);
+            assert_eq!(names(other), ["client.rack", "session.timeout.ms"]);
+        }
     }
 }

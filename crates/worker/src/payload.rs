@@ -2,7 +2,7 @@
 //!
 //! The payload is text, readable with kcat: `v=17 p=3 s=55 k=orders-2 c=1a2b3c4d`, that is value, process, the process's sequence
 //! number, the topic-partition it was meant for, and a CRC-32 of all that comes before it. Larger records are padded after the
-//! topic-partition, as ` x=....`.
+//! topic-partition, as ` x=....`. That of a [varied](crate::varied) record has its timestamp there first, as ` t=1700000000000`.
 
 use perjury_history::{RecordMeta, Scalar};
 use std::borrow::Cow;
@@ -25,10 +25,18 @@ pub struct Payload<'a> {
 impl Payload<'_> {
     /// Writes the payload into `text`, padded to a size derived from the value: at most `size` bytes, but at least what it needs.
     pub fn encode(&self, size: usize, text: &mut String) {
+        self.encode_at(None, size, text);
+    }
+
+    /// The same with the timestamp of its record.
+    pub(crate) fn encode_at(&self, timestamp: Option<i64>, size: usize, text: &mut String) {
         text.clear();
         // Writing to memory cannot fail.
         let _ =
             write!(text, "v={} p={} s={} k={}", self.value, self.process, self.sequence, self.key);
+        if let Some(ms) = timestamp {
+            let _ = write!(text, " t={ms}");
+        }
         if size > 0 {
             let drawn = drawn(self.value, u32::try_from(size + 1).unwrap_or(u32::MAX)) as usize;
             let filler = drawn.saturating_sub(text.len() + FILLER.len() + CHECKSUM_LEN);
@@ -46,7 +54,7 @@ impl Payload<'_> {
 const FILLER: &str = " x=";
 const CHECKSUM_LEN: usize = " c=00000000".len();
 
-/// The header in which a tombstone carries what is otherwise the payload.
+/// The header in which a tombstone or a varied record carries what is otherwise the payload.
 pub const HEADER: &str = "perjury";
 
 /// How many record keys there are.
@@ -104,25 +112,29 @@ pub(crate) fn intact(bytes: &[u8], own_key: &[u8], polled_from: &str) -> Option<
     parsed.flaw(Some(own_key), polled_from).is_none().then_some(parsed.value)
 }
 
-struct Parsed<'a> {
-    value: i64,
+pub(crate) struct Parsed<'a> {
+    pub(crate) value: i64,
+    pub(crate) timestamp: Option<i64>,
     sent_to: &'a str,
     matches_checksum: bool,
 }
 
 impl Parsed<'_> {
-    fn flaw(&self, own_key: Option<&[u8]>, polled_from: &str) -> Option<String> {
-        if !self.matches_checksum {
-            Some("checksum".into())
-        } else if self.sent_to != polled_from {
-            Some(format!("partition: sent to {}", self.sent_to))
+    pub(crate) fn flaw_of_payload(&self, polled_from: &str) -> Option<String> {
+        if self.matches_checksum {
+            (self.sent_to != polled_from).then(|| format!("partition: sent to {}", self.sent_to))
         } else {
-            (own_key != Some(record_key(self.value).as_bytes())).then(|| "key".into())
+            Some("checksum".into())
         }
+    }
+
+    fn flaw(&self, own_key: Option<&[u8]>, polled_from: &str) -> Option<String> {
+        let of_key = || (own_key != Some(record_key(self.value).as_bytes())).then(|| "key".into());
+        self.flaw_of_payload(polled_from).or_else(of_key)
     }
 }
 
-fn parse(text: &str) -> Option<Parsed<'_>> {
+pub(crate) fn parse(text: &str) -> Option<Parsed<'_>> {
     let (body, crc) = text.rsplit_once(' ')?;
     let crc = crc.strip_prefix("c=")?;
     let intact =
@@ -130,7 +142,8 @@ fn parse(text: &str) -> Option<Parsed<'_>> {
     let mut fields = body.split(' ');
     let value = fields.next()?.strip_prefix("v=")?.parse().ok()?;
     let key = fields.nth(2)?.strip_prefix("k=")?;
-    Some(Parsed { value, sent_to: key, matches_checksum: intact })
+    let timestamp = fields.next().and_then(|field| field.strip_prefix("t=")?.parse().ok());
+    Some(Parsed { value, timestamp, sent_to: key, matches_checksum: intact })
 }
 
 #[cfg(test)]

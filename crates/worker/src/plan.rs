@@ -34,6 +34,15 @@ pub struct ClientSettings {
     /// The largest size that records are padded to, in bytes; each gets its own size. 0: no padding.
     #[serde(default)]
     pub record_size: usize,
+    /// Whether records are also keyless, empty, binary or large, and have many headers or odd timestamps.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub varied_records: bool,
+    /// Whether one member of the workload `group` uses the protocol of KIP-848, and the others the classic one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub mixed_protocols: bool,
+    /// By how many bytes each of its members pads what the coordinator has to store about it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member_size: Option<u16>,
     /// Further librdkafka properties; they override Perjury's.
     #[serde(
         default,
@@ -66,6 +75,9 @@ impl Default for ClientSettings {
             poll_ms: 100,
             poll_records_max: 500,
             record_size: 0,
+            varied_records: false,
+            mixed_protocols: false,
+            member_size: None,
             properties: BTreeMap::new().into(),
             skipped: Vec::new(),
             library: None,
@@ -440,10 +452,58 @@ impl WorkerPlan {
                 "transaction_timeout_ms must be between 6000 (a request may take 5 s) and 900000 (the most that brokers allow)",
             ),
         ];
-        match checks.iter().find(|(bad, _)| *bad) {
+        match checks
+            .iter()
+            .chain(&self.checks_of_records())
+            .chain(&self.checks_of_members())
+            .find(|(bad, _)| *bad)
+        {
             Some((_, message)) => Err((*message).into()),
             None => schedule::validate(self),
         }
+    }
+
+    fn checks_of_members(&self) -> [(bool, &'static str); 4] {
+        let ClientSettings { mixed_protocols, member_size, library, properties, .. } = &self.client;
+        let has = |name| properties.expose().contains_key(name);
+        [
+            (
+                (*mixed_protocols || member_size.is_some())
+                    && (self.workload != Workload::Group || library.is_some()),
+                "--mixed-protocols and --member-size work only with --workload group and librdkafka",
+            ),
+            (
+                *mixed_protocols && has("group.protocol"),
+                "--mixed-protocols chooses group.protocol: give only one of them",
+            ),
+            (
+                member_size.is_some() && has("client.rack"),
+                "--member-size sets client.rack: give only one of them",
+            ),
+            (
+                member_size.is_some_and(|size| size > 32_000),
+                "--member-size must be at most 32000 bytes",
+            ),
+        ]
+    }
+
+    fn checks_of_records(&self) -> [(bool, &'static str); 3] {
+        let (is_varied, is_compacted) =
+            (self.client.varied_records, self.workload == Workload::Compacted);
+        [
+            (
+                is_varied && is_compacted,
+                "--varied-records does not work with the workload compacted, whose records need their keys",
+            ),
+            (
+                is_varied && self.client.library.is_some(),
+                "--varied-records works only with librdkafka, since drivers carry text",
+            ),
+            (
+                self.topic.is_tiered() && is_compacted,
+                "Kafka does not support tiered storage for compacted topics",
+            ),
+        ]
     }
 }
 

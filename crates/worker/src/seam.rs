@@ -1,10 +1,10 @@
 //! What the worker needs of a client library. Values, positions, the clock and the outcomes of operations stay above it.
 
 use crate::outcome::Outcome;
-use crate::payload;
+use crate::{payload, varied};
 use async_trait::async_trait;
 use futures::stream::BoxStream;
-use perjury_history::{Kind, OpError, Record, RecordMeta};
+use perjury_history::{Kind, OpError, Record, RecordMeta, Scalar};
 use rdkafka::error::KafkaError;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -92,21 +92,26 @@ pub(crate) struct Batch<'a> {
     pub(crate) sequence: u64,
     pub(crate) record_size: usize,
     pub(crate) ahead_ms: Option<u32>,
+    /// If the records are [varied](crate::varied): by how many milliseconds their timestamps may be in the future.
+    pub(crate) varied: Option<u32>,
     /// Whether nothing else is sent until all of them are answered, if they are several.
     pub(crate) is_awaited: bool,
 }
 
 impl Batch<'_> {
-    /// Gives the key, the payload and the chosen timestamp of each record to `send`.
-    pub(crate) fn each<T>(&self, mut send: impl FnMut(&str, &str, Option<i64>) -> T) -> Vec<T> {
+    /// Gives the value, the payload and the chosen timestamp of each record to `send`.
+    pub(crate) fn each<T>(&self, mut send: impl FnMut(i64, &str, Option<i64>) -> T) -> Vec<T> {
         let (key, mut body) = (format!("{}-{}", self.topic, self.partition), String::new());
         let one = |(&value, sequence): (&i64, u64)| {
-            payload::Payload { value, process: self.process, sequence, key: &key }
-                .encode(self.record_size, &mut body);
-            let ahead = |most| {
-                rdkafka::util::current_time_millis() + i64::from(payload::drawn(value, most))
-            };
-            send(&payload::record_key(value), &body, self.ahead_ms.map(ahead))
+            let now = rdkafka::util::current_time_millis;
+            let ahead = self.ahead_ms.map(|most| now() + i64::from(payload::drawn(value, most)));
+            let timestamp = ahead.or_else(|| Some(varied::timestamp(value, now(), self.varied?)));
+            payload::Payload { value, process: self.process, sequence, key: &key }.encode_at(
+                self.varied.and(timestamp),
+                self.record_size,
+                &mut body,
+            );
+            send(value, &body, timestamp)
         };
         self.values.iter().zip(self.sequence..).map(one).collect()
     }
@@ -166,6 +171,10 @@ impl Polled {
             &format!("{topic}-{partition}"),
             &mut meta,
         );
+        self.push(partition, offset, value, meta);
+    }
+
+    pub(crate) fn push(&mut self, partition: i32, offset: i64, value: Scalar, meta: RecordMeta) {
         self.records.entry(partition).or_default().push(Record {
             offset: Some(offset),
             value,

@@ -5,6 +5,7 @@
 mod behaviour;
 pub mod blind;
 mod breach;
+mod later;
 mod library;
 pub(crate) mod markdown;
 mod outcome;
@@ -19,6 +20,7 @@ mod strike;
 mod swarm;
 mod table;
 mod threats;
+mod tiers;
 mod timers;
 mod written;
 
@@ -144,6 +146,9 @@ struct Turn {
     /// The signature of the finding whose run it repeats alone.
     #[serde(default)]
     repeats: Option<String>,
+    /// Whether its topic has tiered storage.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_tiered: bool,
 }
 
 impl Turn {
@@ -160,7 +165,13 @@ impl Turn {
             drawn: settings::Values::new(),
             written: Vec::new(),
             repeats: None,
+            is_tiered: plan.worker.topic.is_tiered(),
         }
+    }
+
+    fn tries(&self, promise: Promise) -> bool {
+        perjury_run::promises::tries(self.workload, promise)
+            || (self.is_tiered && promise == Promise::TieredStorage)
     }
 }
 
@@ -380,6 +391,7 @@ impl Audit {
         let has_processes = self.bases.iter().all(|base| !base.cluster.is_found());
         Promise::ALL.into_iter().filter(move |one| match one {
             Promise::ShareDelivery => has_share || self.shows_recovery,
+            Promise::TieredStorage => self.turns.iter().any(|turn| turn.is_tiered),
             Promise::Recovery => {
                 self.shows_recovery || self.outcomes().any(|(_, run)| run.broken.contains_key(one))
             }

@@ -3,8 +3,10 @@
 use super::Turn;
 use super::breach::Breach;
 use super::strike::Strike;
+use super::tiers;
 use perjury_checker::finding::Finding;
 use perjury_checker::{Judgement, Report};
+use perjury_history::tiers::RemoteOffsets;
 use perjury_history::{History, Maintenance};
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::harm::{self, Harm};
@@ -57,6 +59,9 @@ pub(super) struct Outcome {
     /// Records that compaction or a deletion has removed.
     #[serde(default)]
     pub(super) removed: u64,
+    /// The offsets that its final reads passed while these were only in remote storage.
+    #[serde(default)]
+    pub(super) remote_reads: u64,
 }
 
 impl Outcome {
@@ -75,18 +80,6 @@ impl Outcome {
         };
         let missing =
             report.reason_details.iter().find(|reason| !OF_FAULTS.contains(&reason.code.as_str()));
-        // The scorecard is about an upgrade, so a run counts only if there was one.
-        let unfinished = report
-            .availability
-            .faults
-            .iter()
-            .find(|fault| fault.f == Maintenance::Upgrade.as_str() && !fault.witnessed);
-        let unfinished = unfinished.map(|fault| {
-            format!(
-                "The upgrade did not finish: {}.",
-                fault.why.as_deref().unwrap_or("it was not witnessed")
-            )
-        });
         let was_exposed = !report.reasons.iter().any(|reason| reason == OF_FAULTS[2]);
         let witnessed =
             || report.availability.faults.iter().filter(|fault| fault.witnessed && was_exposed);
@@ -113,12 +106,21 @@ impl Outcome {
                 .then(|| (promise, rule.rule.clone()))
         };
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
-        let all = breaches(&dir.id().to_string(), &report, turn.workload, at_ms);
+        let mut all = breaches(&dir.id().to_string(), &report, turn.workload, at_ms);
+        let remote =
+            history.filter(|_| turn.is_tiered).and_then(RemoteOffsets::of).unwrap_or_default();
+        for (breach, promises) in &mut all {
+            promises.extend(
+                tiers::is_broken_by(breach, &report, &remote).then_some(Promise::TieredStorage),
+            );
+        }
         let logged = report.findings.iter().filter(|one| one.anomaly == BROKER_EXCEPTION.name);
         Outcome {
             took_ms: 0,
             operations: report.operations,
-            inconclusive: missing.map(|reason| reason.message.clone()).or(unfinished),
+            inconclusive: missing
+                .map(|reason| reason.message.clone())
+                .or(unfinished_upgrade(&report)),
             acknowledged: fates.acknowledged,
             faults: witnessed().map(|fault| fault.f.clone()).collect(),
             fault_ids: witnessed().filter_map(|fault| Some((turn.round?, fault.fault))).collect(),
@@ -134,8 +136,24 @@ impl Outcome {
             lost: fates.lost,
             duplicated: if turn.is_survey { 0 } else { fates.duplicated },
             removed: fates.removed,
+            remote_reads: history.map_or(0, |history| tiers::reads(history, &remote)),
         }
     }
+}
+
+/// The scorecard is about an upgrade, so a run counts only if there was one.
+fn unfinished_upgrade(report: &Report) -> Option<String> {
+    let unfinished = report
+        .availability
+        .faults
+        .iter()
+        .find(|fault| fault.f == Maintenance::Upgrade.as_str() && !fault.witnessed);
+    unfinished.map(|fault| {
+        format!(
+            "The upgrade did not finish: {}.",
+            fault.why.as_deref().unwrap_or("it was not witnessed")
+        )
+    })
 }
 
 /// The first of these findings that broke each promise. Under durability its harm is what it lost, whatever else it did.

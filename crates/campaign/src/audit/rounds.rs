@@ -4,10 +4,10 @@ use super::schedule::{Strikes, warm_up_and_least_ms};
 use super::settings::{self, Values};
 use super::strike::Pace;
 use super::swarm::{Swarm, switch_on};
-use super::table::{WORKLOADS, odds};
+use super::table::{REMOTE_STORAGE, WORKLOADS, odds};
 use super::threats::{Threat, tolerates_power_loss};
 use super::{Audit, Turn};
-use perjury_history::FaultDomain;
+use perjury_history::{FaultDomain, Maintenance};
 use perjury_run::{ClusterPlan, InRound, Placement, Promise, RunPlan};
 use perjury_worker::plan::{Action, FaultKind, Workload};
 use rand::{Rng, SeedableRng};
@@ -252,6 +252,11 @@ fn turns(audit: &Audit, workload: Workload) -> impl Iterator<Item = &Turn> {
     audit.turns.iter().filter(move |turn| turn.workload == workload && !turn.is_survey)
 }
 
+/// How many workloads have had no turn.
+pub(super) fn waiting(audit: &Audit) -> usize {
+    usable(audit).filter(|base| turns(audit, base.worker.workload).next().is_none()).count()
+}
+
 /// Whether a workload has had no turn, or only one that left a promise untested.
 fn is_owed(audit: &Audit, workload: Workload) -> bool {
     match Vec::from_iter(turns(audit, workload))[..] {
@@ -319,7 +324,11 @@ fn new_cluster(
         plan.cluster.settings.expose_mut().extend(other.cluster.settings.expose().clone());
     }
     plan.cluster.separate_controller |= loses_power && !audit.is_given("separate_controller");
-    let drawn = settings::draw(audit, &mut plan, true, &Values::new(), rng);
+    // The first cluster that may have remote storage gets it, unless a power loss would cut the log that says what is stored there.
+    let is_first = !audit.turns.iter().any(|turn| turn.drawn.contains_key(REMOTE_STORAGE));
+    let tiers = if loses_power { Some(settings::DEFAULT) } else { is_first.then_some("true") };
+    let wanted = Values::from_iter(tiers.map(|value| (REMOTE_STORAGE.into(), value.into())));
+    let drawn = settings::draw(audit, &mut plan, true, &wanted, rng);
     (plan.cluster, drawn)
 }
 
@@ -353,12 +362,13 @@ fn swarm<'a>(
         .survey
         .as_ref()
         .map_or_else(|| before_survey.map(Action::from).into(), |survey| survey.possible.clone());
+    possible.extend(audit.later_faults(&plan.cluster));
     let nodes = audit.survey.as_ref().map_or(plan.cluster.nodes as usize, |survey| survey.nodes);
     let has_followers = nodes > 1 && plan.worker.topic.replication_factor > 1;
     possible.retain(|action| {
         let needs_peers = matches!(
             action,
-            Action::Maintenance(_)
+            Action::Maintenance(Maintenance::Reassign | Maintenance::TransferLeadership)
                 | Action::Fault(Partition | OneWayIn | OneWayOut | Halves | Ring)
         );
         let is_placed = action.injection().is_none_or(|kind| {
@@ -394,8 +404,7 @@ fn overhead_ms(audit: &Audit, base: &RunPlan) -> u64 {
 fn length_ms(audit: &Audit, base: &RunPlan, pace: Pace) -> u64 {
     let (left, overhead) = (audit.left_ms(), overhead_ms(audit, base));
     let usual = FAULTS_A_ROUND * (pace.fault + pace.rest) + overhead;
-    let waiting =
-        usable(audit).filter(|base| turns(audit, base.worker.workload).next().is_none()).count();
+    let waiting = waiting(audit);
     let rounds =
         ((left + usual / 2) / usual.max(1)).max(waiting.div_ceil(width(audit)) as u64).max(1);
     // A round that waits for transactions to time out takes much longer than usual, which must not cost the last workloads their turn.

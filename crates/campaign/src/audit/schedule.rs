@@ -1,5 +1,6 @@
 //! The faults of a round: first those without which a promise would stay untested, then written and drawn ones in turn.
 
+use super::Turn;
 use super::settings::Values;
 use super::strike::{ENDING_MS, Pace, State, Strike};
 use super::swarm::Swarm;
@@ -82,6 +83,14 @@ impl Strikes {
                     all.add(at, strike);
                 }
             }
+        }
+        // Which topics are tiered is drawn later, so this threat belongs to the cluster and not to a workload.
+        let has_come = |(turn, one): (&Turn, _)| turn.is_tiered && Threat::StoreOutage.came_in(one);
+        if swarm.audit.bases.iter().all(|base| base.cluster.driver == "kafka")
+            && !swarm.audit.outcomes().any(has_come)
+        {
+            let outage = Threat::StoreOutage.strike().filter(|strike| swarm.allows(*strike));
+            all.of_brokers.extend(outage.map(|strike| (0, strike)));
         }
         // The others are about failovers, and should meet brokers that have been running for a while.
         all.of_brokers.sort_by_key(|(_, strike)| strike.kills_all());
@@ -210,7 +219,7 @@ impl Strikes {
         for &(owner, strike) in &self.of_brokers {
             let partition = rng.random_range(0..plans[owner].worker.topic.partitions);
             let faults = strike.faults(at_ms, self.pace, partition, rng.random());
-            let gap_ms = if strike.kills() && plans[owner].cluster.driver == "kafka" {
+            let gap_ms = if strike.restarts() && plans[owner].cluster.driver == "kafka" {
                 GAP_AFTER_JVM_MS
             } else {
                 GAP_MS

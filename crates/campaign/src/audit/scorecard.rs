@@ -457,8 +457,7 @@ fn without_idempotence(audit: &Audit, promise: Promise, duplicated: u64) -> Opti
 }
 
 fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
-    let tried =
-        || audit.outcomes().filter(|(turn, _)| tries(turn.workload, promise)).map(|(_, one)| one);
+    let tried = || audit.outcomes().filter(|(turn, _)| turn.tries(promise)).map(|(_, one)| one);
     let conclusive = || tried().filter(|one| one.inconclusive.is_none());
     let breach = breach(audit, promise).cloned();
     let rule = tried().find_map(|one| one.unpromised.get(&promise));
@@ -529,16 +528,16 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
 
 /// Why a promise was not tested.
 fn untested(audit: &Audit, promise: Promise, is_over: bool) -> Option<String> {
-    let last = |all: bool| {
-        audit.outcomes().filter(|(turn, _)| all || tries(turn.workload, promise)).last()
-    };
+    let last = |all: bool| audit.outcomes().filter(|(turn, _)| all || turn.tries(promise)).last();
     let why = match last(audit.survey.is_none()) {
         Some((_, Outcome { inconclusive: Some(why), .. })) => why,
         Some((_, one)) if one.unexercised.contains(&promise) => {
             "No operation succeeded that could have broken it."
         }
         Some(_) => "It held, but no fault was witnessed.",
-        None if !audit.bases.iter().any(|base| tries(base.worker.workload, promise)) => {
+        None if promise != Promise::TieredStorage
+            && !audit.bases.iter().any(|base| tries(base.worker.workload, promise)) =>
+        {
             "The chosen workload does not try it."
         }
         None if !is_over => return None,

@@ -1,7 +1,7 @@
 //! How far the search of an audit has got.
 
 use super::Audit;
-use super::table::{VARIABLES, odds};
+use super::table::{LATER_FAULTS, On, VARIABLES, Variable, odds};
 use super::written::WRITTEN;
 use perjury_report::words::{count, counted};
 use schemars::JsonSchema;
@@ -70,7 +70,12 @@ impl Search {
             rounds.iter().filter(|(_, after)| *after == 0).count() as u64
         };
         let loses_power = audit.bases.iter().any(super::threats::tolerates_power_loss);
-        let faults = survey.possible.iter().filter(|one| {
+        let is_kafka = audit
+            .bases
+            .iter()
+            .all(|base| base.cluster.driver == "kafka" && base.cluster.upgrade_to.is_none());
+        let later = LATER_FAULTS.iter().filter(|_| is_kafka);
+        let faults = survey.possible.iter().chain(later).filter(|one| {
             odds(**one).is_some()
                 && (loses_power || **one != perjury_worker::plan::FaultKind::LoseTail)
                 && audit.wants(**one)
@@ -86,9 +91,12 @@ impl Search {
                 WRITTEN.iter().any(|one| one.bug == bug && one.has_run(audit))
             }),
         ];
-        for one in
-            VARIABLES.iter().filter(|one| audit.bases.iter().any(|base| one.is_open(audit, base)))
-        {
+        for one in VARIABLES {
+            // Whether a later cluster has remote storage is drawn too.
+            let one = if one.on == On::Tiered { Variable { on: On::Later, ..*one } } else { *one };
+            if !audit.bases.iter().any(|base| one.is_open(audit, base)) {
+                continue;
+            }
             let was_tried = |value: &str| {
                 ended().any(|(turn, outcome)| {
                     outcome.operations > 0

@@ -1,7 +1,7 @@
 //! Draws settings from the table, and leaves alone what the user has set.
 
 use super::Audit;
-use super::table::{On, Place, VARIABLES, Variable};
+use super::table::{BATCH_LIMIT, On, Place, VARIABLES, Variable};
 use perjury_history::IsolationLevel;
 use perjury_run::RunPlan;
 use perjury_worker::plan::Workload;
@@ -14,8 +14,6 @@ pub(super) type Values = BTreeMap<String, String>;
 
 /// The value with which a written schedule keeps a variable from being drawn.
 pub(super) const DEFAULT: &str = "default";
-/// Each variable leaves its default in one of this many runs.
-const ONE_IN: u32 = 4;
 
 /// With a single run's eager values, the idle fetches of three workloads take most of two cores, and their reconnections much of what a
 /// JVM needs to start.
@@ -25,7 +23,11 @@ const PATIENT_RECONNECTS: &[(&str, &str)] =
 
 impl Variable {
     pub(super) fn is_of_brokers(&self) -> bool {
-        matches!(self.place, Place::Broker)
+        matches!(self.place, Place::Broker | Place::Cluster(_))
+    }
+
+    pub(super) fn is_later(&self) -> bool {
+        matches!(self.on, On::Later | On::Tiered | On::LaterWithConsumerProtocol)
     }
 
     /// Whether an audit may draw it for this plan.
@@ -35,6 +37,11 @@ impl Variable {
             On::Any => true,
             On::Known => plan.cluster.is_known(),
             On::Kafka => driver == "kafka",
+            On::Later => driver == "kafka" && plan.cluster.upgrade_to.is_none(),
+            On::LaterWithConsumerProtocol => [On::Later, On::ConsumerProtocol]
+                .into_iter()
+                .all(|on| Variable { on, ..*self }.is_open(audit, plan)),
+            On::Tiered => plan.cluster.is_tiered(),
             On::ConsumerProtocol => {
                 !worker.client.library.as_ref().is_some_and(|one| {
                     matches!(one.start, perjury_worker::driver::Start::Package(_))
@@ -50,8 +57,15 @@ impl Variable {
                         .iter()
                         .any(|one| one.configs.contains_key(*name))
             }
+            Place::Client
+                if *name == "group.protocol"
+                    && self.name == *name
+                    && worker.client.mixed_protocols =>
+            {
+                true
+            }
             Place::Client => worker.client.properties.expose().contains_key(*name),
-            Place::Run(_) => audit.is_given(name),
+            Place::Run(_) | Place::Cluster(_) => audit.is_given(name),
         };
         is_served
             && (self.workloads.is_empty() || self.workloads.contains(&worker.workload))
@@ -63,9 +77,12 @@ impl Variable {
             Place::Broker => plan.cluster.settings.expose_mut(),
             Place::Topic => &mut plan.worker.topic.configs,
             Place::Client => plan.worker.client.properties.expose_mut(),
-            Place::Run(set) => return set(plan, value),
+            Place::Run(set) | Place::Cluster(set) => return set(plan, value),
         };
         settings.insert(self.name.into(), value.into());
+        for (name, value) in self.with {
+            settings.entry((*name).into()).or_insert_with(|| (*value).into());
+        }
         Some(())
     }
 }
@@ -79,9 +96,12 @@ pub(super) fn draw(
     rng: &mut impl Rng,
 ) -> Values {
     let mut drawn = Values::new();
-    for variable in VARIABLES.iter().filter(|one| one.is_of_brokers() == of_brokers) {
+    let is_due = |one: &&Variable| !one.is_later() || audit.is_in_later_rounds();
+    for variable in VARIABLES.iter().filter(|one| one.is_of_brokers() == of_brokers).filter(is_due)
+    {
         // Both numbers are always drawn, so that a setting of the user's changes no other.
-        let (is_due, own) = (rng.random_ratio(1, ONE_IN), variable.values.choose(rng).copied());
+        let (is_due, own) =
+            (rng.random_ratio(variable.quarters, 4), variable.values.choose(rng).copied());
         let own = own.filter(|value| is_due && !has_failed(audit, variable.name, value));
         let value = wanted.get(variable.name).map(String::as_str).or(own);
         if let Some(value) =
@@ -114,6 +134,15 @@ pub(super) fn forgo_idempotence(plan: &mut RunPlan) {
 /// Gives a plan its share of the load of so many workloads, and transactions where they are optional.
 pub(super) fn adapt(audit: &Audit, plan: &mut RunPlan, workloads: u32) {
     let is_known = plan.cluster.is_known();
+    // A drawn limit is meant for the internal topics. Large batches of the workload would only be refused.
+    let has_limit = |plan: &RunPlan| plan.cluster.settings.expose().contains_key(BATCH_LIMIT);
+    if has_limit(plan) && !audit.bases.iter().any(has_limit) {
+        plan.worker
+            .topic
+            .configs
+            .entry("max.message.bytes".into())
+            .or_insert_with(|| "1048588".into());
+    }
     let worker = &mut plan.worker;
     if !audit.is_given("rate") {
         // The load on somebody's running cluster is theirs to raise.

@@ -181,6 +181,12 @@ impl Strike {
         self.actions().any(|action| action == FaultKind::Kill)
     }
 
+    /// Whether a broker has to start again after it.
+    pub(super) fn restarts(self) -> bool {
+        self.kills()
+            || self.action.injection().is_some_and(|kind| FaultKind::OF_KAFKA.contains(&kind))
+    }
+
     pub(super) fn kills_all(self) -> bool {
         self.action == FaultKind::Kill && self.target == Target::All
     }
@@ -239,7 +245,7 @@ impl Strike {
     /// About how long it takes until the cluster has recovered.
     pub(super) fn cost(self, pace: Pace) -> u64 {
         let restarts =
-            self.kills() || self.action == FaultKind::LoseTail || self.state.cause().is_some();
+            self.restarts() || self.action == FaultKind::LoseTail || self.state.cause().is_some();
         let rest = match (restarts, self.brief) {
             (true, _) => pace.rest,
             (false, true) => 0,

@@ -1,6 +1,6 @@
 //! All that an audit can vary: faults, the requests that they hit, and settings. The manual's tables are generated from here.
 //!
-//! No value weakens a promise. The extremes make rare paths common: a log that rolls every second, a fetch that holds one batch.
+//! No value weakens a promise within a round. The extremes make rare paths common: a log that rolls every second, a fetch that holds one batch.
 
 use super::strike::Api;
 use perjury_history::{FaultDomain, Maintenance};
@@ -42,6 +42,10 @@ pub(super) fn odds(action: Action) -> Option<Odds> {
         Action::Fault(Kill) => (85, 16),
         Action::Fault(Pause | Partition) => (60, 8),
         Action::Fault(kind) if kind.is_of_store() => (60, 8),
+        Action::Fault(FaultKind::LoseIndexes | FaultKind::LogDirFailure) => (60, 8),
+        Action::Maintenance(
+            Maintenance::MoveLogDir | Maintenance::AlterTopic | Maintenance::AlterBroker,
+        ) => (40, 6),
         Action::Fault(LoseTail) => (100, 4),
         Action::Maintenance(Maintenance::Reassign | Maintenance::TransferLeadership) => (40, 6),
         Action::Fault(BitFlip | DiskError | ForgeResponse | CutFetch) | Action::Maintenance(_) => {
@@ -58,6 +62,17 @@ pub(super) fn odds(action: Action) -> Option<Odds> {
     };
     Some(Odds { on_percent, weight })
 }
+
+/// What a cluster meets in production and not in its first minutes. Only the Apache Kafka that Perjury starts gets these, and only in
+/// [later rounds](super::Audit::is_in_later_rounds).
+pub(super) const LATER_FAULTS: [Action; 6] = [
+    Action::Fault(FaultKind::StoreOutage),
+    Action::Fault(FaultKind::LoseIndexes),
+    Action::Fault(FaultKind::LogDirFailure),
+    Action::Maintenance(Maintenance::MoveLogDir),
+    Action::Maintenance(Maintenance::AlterTopic),
+    Action::Maintenance(Maintenance::AlterBroker),
+];
 
 /// The requests that a workload is about.
 pub(super) fn requests(workload: Workload) -> &'static [Api] {
@@ -105,6 +120,8 @@ pub(super) fn is_for_clients(action: Action) -> bool {
 pub(super) enum Place {
     /// Into `server.properties`, when a cluster is formed.
     Broker,
+    /// Into the plan of a cluster that is formed.
+    Cluster(fn(&mut RunPlan, &str) -> Option<()>),
     Topic,
     Client,
     /// Into the plan of the run.
@@ -120,6 +137,12 @@ pub(super) enum On {
     Kafka,
     /// Those that serve KIP-848.
     ConsumerProtocol,
+    /// As `Kafka`, in [later rounds](super::Audit::is_in_later_rounds).
+    Later,
+    /// As `Later`, if the brokers have remote storage.
+    Tiered,
+    /// Both `Later` and `ConsumerProtocol`.
+    LaterWithConsumerProtocol,
 }
 
 /// A setting, and the values that it takes besides its default.
@@ -133,12 +156,16 @@ pub(super) struct Variable {
     pub(super) workloads: &'static [Workload],
     /// The other names under which a user may have decided it, and the settings that it is not drawn with.
     pub(super) also: &'static [&'static str],
+    /// In how many draws of four it leaves its default.
+    pub(super) quarters: u32,
+    /// The settings that come with it, unless the user has set them.
+    pub(super) with: &'static [(&'static str, &'static str)],
 }
 
 type Words = &'static [&'static str];
 
 const fn variable(name: &'static str, place: Place, on: On, values: Words) -> Variable {
-    Variable { name, place, values, on, workloads: &[], also: &[] }
+    Variable { name, place, values, on, workloads: &[], also: &[], quarters: 1, with: &[] }
 }
 
 const fn broker(name: &'static str, values: Words) -> Variable {
@@ -173,6 +200,14 @@ impl Variable {
     const fn also(self, also: Words) -> Self {
         Variable { also, ..self }
     }
+
+    const fn quarters(self, quarters: u32) -> Self {
+        Variable { quarters, ..self }
+    }
+
+    const fn with(self, with: &'static [(&'static str, &'static str)]) -> Self {
+        Variable { with, ..self }
+    }
 }
 
 fn parse<T: std::str::FromStr>(field: &mut T, value: &str) -> Option<()> {
@@ -184,6 +219,38 @@ fn set_client(plan: &mut RunPlan, name: &str) -> Option<()> {
     chosen.choose_client(plan, &Clusters::default()).ok()
 }
 
+fn set_log_dirs(plan: &mut RunPlan, count: &str) -> Option<()> {
+    count.parse().ok().map(|count| plan.cluster.log_dirs = Some(count))
+}
+
+fn tier(plan: &mut RunPlan, _: &str) -> Option<()> {
+    plan.worker.topic.tier();
+    Some(())
+}
+
+fn vary_records(plan: &mut RunPlan, _: &str) -> Option<()> {
+    plan.worker.client.library.is_none().then(|| plan.worker.client.varied_records = true)
+}
+
+fn set_member_size(plan: &mut RunPlan, bytes: &str) -> Option<()> {
+    let (client, of_brokers) = (&mut plan.worker.client, plan.cluster.settings.expose());
+    let is_compressed = of_brokers.get(OFFSETS_CODEC).is_some_and(|codec| codec != "0");
+    let is_open = client.library.is_none()
+        && !client.properties.expose().contains_key("client.rack")
+        && (is_compressed || !of_brokers.contains_key(BATCH_LIMIT));
+    is_open.then(|| client.member_size = bytes.parse().ok())
+}
+
+fn mix_protocols(plan: &mut RunPlan, _: &str) -> Option<()> {
+    let client = &mut plan.worker.client;
+    let is_open =
+        client.library.is_none() && !client.properties.expose().contains_key("group.protocol");
+    is_open.then(|| client.mixed_protocols = true)
+}
+
+const OFFSETS_CODEC: &str = "offsets.topic.compression.codec";
+pub(super) const BATCH_LIMIT: &str = "message.max.bytes";
+pub(super) const REMOTE_STORAGE: &str = "remote.log.storage.system.enable";
 const CODECS: Words = &["gzip", "snappy", "lz4", "zstd"];
 const TRANSACTIONAL: &[Workload] = &[Txn, ExactlyOnce, Fencing];
 
@@ -211,6 +278,9 @@ pub(super) static VARIABLES: &[Variable] = &[
         "client_command",
         "command_config",
         "properties",
+        "varied_records",
+        "mixed_protocols",
+        "member_size",
     ]),
     client("compression.codec", CODECS).also(&["compression.type"]),
     client("linger.ms", &["0", "30"]).also(&["queue.buffering.max.ms"]),
@@ -251,4 +321,52 @@ pub(super) static VARIABLES: &[Variable] = &[
         parse(&mut plan.worker.transaction_mix.crash_one_in, value)
     })
     .of(TRANSACTIONAL),
+    broker(REMOTE_STORAGE, &["true"]).on(On::Later).quarters(2),
+    variable("log_dirs", Place::Cluster(set_log_dirs), On::Later, &["2"]),
+    // The internal topics have no setting of their own for this, so they roll and are compacted.
+    broker("log.roll.ms", &["2000"])
+        .on(On::Later)
+        .also(&["log.roll.hours"])
+        .with(&[("log.cleaner.min.cleanable.ratio", "0.01")]),
+    broker(OFFSETS_CODEC, &["1", "2", "3", "4"]).on(On::Later),
+    // No client is idle for so long within a round, so only the ids of earlier rounds expire.
+    broker("transactional.id.expiration.ms", &["90000"])
+        .on(On::Later)
+        .also(&["producer.id.expiration.ms"])
+        .with(&[
+            ("producer.id.expiration.ms", "90000"),
+            ("producer.id.expiration.check.interval.ms", "1000"),
+            ("transaction.remove.expired.transaction.cleanup.interval.ms", "1000"),
+        ]),
+    run("tiered_storage", &["true"], tier).on(On::Tiered).quarters(3).of(&[
+        Queue,
+        ListOffsets,
+        Admin,
+        Txn,
+        ExactlyOnce,
+        Group,
+        Fencing,
+    ]),
+    topic("retention.ms", &["20000"]).on(On::Tiered).of(&[Queue]).also(&[
+        "log.retention.ms",
+        "log.retention.minutes",
+        "log.retention.hours",
+        "retention.bytes",
+    ]),
+    run("varied_records", &["true"], vary_records).on(On::Later).of(&[
+        Queue,
+        ListOffsets,
+        Admin,
+        Txn,
+        ExactlyOnce,
+        Group,
+        Fencing,
+    ]),
+    // A group can then reach the limit of a batch. Without compression it could not be stored at all.
+    broker(BATCH_LIMIT, &["20000"]).on(On::Later).quarters(2).with(&[(OFFSETS_CODEC, "1")]),
+    run("member_size", &["8000", "30000"], set_member_size).on(On::Later).quarters(3).of(&[Group]),
+    run("mixed_protocols", &["true"], mix_protocols)
+        .on(On::LaterWithConsumerProtocol)
+        .quarters(3)
+        .of(&[Group]),
 ];

@@ -14,6 +14,7 @@ pub(super) fn tolerates_power_loss(plan: &RunPlan) -> bool {
     let (topic, cluster) = (&plan.worker.topic, &plan.cluster);
     cluster.fsync_before_ack() == Some(false)
         && cluster.upgrade_to.is_none()
+        && !cluster.is_tiered()
         && plan.worker.client.acks == Acks::All
         && topic.min_insync_replicas > 1
         && !topic.unclean_leader_election
@@ -38,6 +39,11 @@ fn claims_to_flush(audit: &Audit) -> bool {
         && audit.bases.iter().all(|base| base.cluster.fsync_before_ack() == Some(true))
 }
 
+fn can_cut_off_store(audit: &Audit) -> bool {
+    audit.wants(FaultKind::StoreOutage.into())
+        && audit.bases.iter().all(|base| base.cluster.driver == "kafka")
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Threat {
     Crash,
@@ -57,13 +63,16 @@ pub(super) enum Threat {
     PowerLoss,
     /// The log cleaner removes records.
     Cleaning,
+    /// Records are read that their leader has only in remote storage.
+    RemoteRead,
+    StoreOutage,
 }
 
 impl Threat {
     pub(super) fn to(promise: Promise, audit: &Audit) -> &'static [Threat] {
         use Threat::{
             Cleaning, CoordinatorCrash, Crash, CrashBeforeAnswer, CrashOfAll, Late, LostAnswer,
-            Outage, PausedLeader, PowerLoss,
+            Outage, PausedLeader, PowerLoss, RemoteRead, StoreOutage,
         };
         match promise {
             Promise::Durability if audit.bases.iter().any(tolerates_power_loss) => {
@@ -71,6 +80,8 @@ impl Threat {
             }
             Promise::Durability if claims_to_flush(audit) => &[Crash, CrashOfAll],
             Promise::Offsets if can_depose(audit) => &[Crash, PausedLeader],
+            Promise::TieredStorage if can_cut_off_store(audit) => &[RemoteRead, Crash, StoreOutage],
+            Promise::TieredStorage => &[RemoteRead, Crash],
             Promise::Compaction => &[Crash, Cleaning],
             Promise::Durability
             | Promise::Offsets
@@ -124,7 +135,8 @@ impl Threat {
     /// The strike that brings it about, unless any kill does, or none is needed.
     pub(super) fn strike(self) -> Option<Strike> {
         Some(match self {
-            Threat::Crash | Threat::Outage | Threat::Cleaning => return None,
+            Threat::Crash | Threat::Outage | Threat::Cleaning | Threat::RemoteRead => return None,
+            Threat::StoreOutage => Strike::plain(FaultKind::StoreOutage, Target::Leader),
             Threat::CrashBeforeAnswer => Strike {
                 event: Some(Trigger::LostAck),
                 ..Strike::plain(FaultKind::Kill, Target::Involved)
@@ -164,6 +176,10 @@ impl Threat {
             }
             Threat::PowerLoss => outcome.struck.iter().any(|one| one.state == State::FollowersOut),
             Threat::PausedLeader => outcome.struck.iter().any(|one| Some(*one) == self.strike()),
+            Threat::RemoteRead => outcome.remote_reads > 0,
+            Threat::StoreOutage => {
+                outcome.faults.iter().any(|kind| kind == FaultKind::StoreOutage.as_str())
+            }
             Threat::Cleaning => outcome.removed > 0,
             Threat::LostAnswer(api) => hit(FaultKind::DropResponse, api),
             Threat::Late(api) => hit(FaultKind::LateRequest, api),
@@ -181,6 +197,8 @@ impl std::fmt::Display for Threat {
             Threat::Outage => f.write_str("a broker outage"),
             Threat::PowerLoss => f.write_str("a power loss of the last in-sync replica"),
             Threat::PausedLeader => f.write_str("a paused leader"),
+            Threat::RemoteRead => f.write_str("reads of remote segments"),
+            Threat::StoreOutage => f.write_str("an outage of the remote storage"),
             Threat::Cleaning => f.write_str("log cleaning"),
             Threat::LostAnswer(api) => write!(f, "a lost {api:?} response"),
             Threat::Late(api) => write!(f, "a late {api:?}"),

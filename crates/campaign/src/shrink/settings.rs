@@ -5,10 +5,14 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// Places in a `plan.json`. None is a promise of the clients, such as `acks`: without it, a finding would be another.
-const OF_CLIENTS: [&str; 10] = [
+const OF_CLIENTS: [&str; 14] = [
     "/burst",
+    "/client/member_size",
+    "/client/mixed_protocols",
     "/client/record_size",
     "/client/send_timeout_ms",
+    "/client/varied_records",
+    "/cluster/log_dirs",
     "/fault_settings",
     "/key_dist",
     "/poll_ratio",

@@ -29,7 +29,7 @@ pub(crate) fn stalls<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = Stalled<'
             let ns = ctx.around.between(stall.since, stall.until);
             let has_control = stall.control_reads >= CONTROL_READS_MIN;
             // The control does what a consumer does, so it shows that the cluster can.
-            let doubt = if !(stall.has_worked || (has_control && stall.task == Task::Read)) {
+            let doubt = if !(stall.has_worked || (has_control && matches!(stall.task, Task::Read | Task::ReadBack))) {
                 Some("It had not worked before either, so the cluster may not support or permit it.")
             } else if ns.unsigned_abs() / 1_000_000 < recovery.timeouts_ms {
                 Some("Its timeouts may explain that: raise --recovery-time-limit.")
@@ -77,13 +77,21 @@ pub(crate) fn refusal(stall: &Stall) -> Option<&str> {
 impl Stalled<'_> {
     /// What did not happen, as a sentence.
     pub(crate) fn sentence(&self) -> String {
-        let Stall { task, keys, process, .. } = self.stall;
+        let Stall { task, keys, offsets, process, .. } = self.stall;
         let (keys, long) = (words::list_some(keys, 4), words::duration(self.ns));
         let client =
             process.map_or_else(|| "a client".to_owned(), |process| format!("client {process}"));
         let what = match task {
             Task::Write => format!("{client} could not write to {keys}"),
             Task::Read => format!("{client} received nothing new from {keys}"),
+            Task::ReadBack => {
+                let places =
+                    offsets.iter().map(|(key, offset)| format!("offset {offset} of {key}"));
+                format!(
+                    "{client} did not get past {}",
+                    words::list_some(&Vec::from_iter(places), 4)
+                )
+            }
             Task::Group => format!("the group made no progress in {keys}"),
             _ => format!("replicas of {keys} stayed out of sync"),
         };

@@ -8,13 +8,15 @@ use perjury_history::{FaultType, Maintenance};
 use std::collections::BTreeMap;
 
 /// The end of a broker's process while clients were at work.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct Crash {
     pub(crate) row: usize,
     pub(crate) node: i32,
     pub(crate) exit: Exit,
     /// The row in which a fault damaged its disk, or in which it said that its disk was full. Kafka halts when it has no usable log directory.
     pub(crate) bad_disk: Option<usize>,
+    /// The class and the place of the last stack trace that its process logged.
+    pub(crate) last_error: Option<(String, String)>,
 }
 
 /// A panic, or an exception that stands for a defect of the code.
@@ -43,6 +45,8 @@ pub(crate) struct Failures {
     ended_by: BTreeMap<i32, u64>,
     /// By node, the row in which its current process logged `ENOSPC`.
     out_of_space: BTreeMap<i32, usize>,
+    /// By node, the last stack trace of its current process.
+    last_errors: BTreeMap<i32, (String, String)>,
 }
 
 impl Recording<'_> {
@@ -65,6 +69,7 @@ impl Failures {
             Observation::NodeStarted { .. } if self.is_running => {
                 self.starting.extend([(node, row)]);
                 self.out_of_space.remove(&node);
+                self.last_errors.remove(&node);
             }
             Observation::NodeDown { exit: Some(exit), .. } if self.is_running => {
                 self.ended(row, node, *exit, faults)
@@ -72,6 +77,8 @@ impl Failures {
             Observation::Log { line, .. } => {
                 self.out_of_space
                     .extend(line.contains("No space left on device").then_some((node, row)));
+                self.last_errors
+                    .extend(root_cause(line).map(|(_, class, place)| (node, (class, place))));
                 let thrown = thrown(line).or_else(|| panicked(line));
                 self.exceptions.extend(thrown.map(|(class, place)| Exception {
                     row,
@@ -93,7 +100,8 @@ impl Failures {
 
     fn ended(&mut self, row: usize, node: i32, exit: Exit, faults: &[Fault]) {
         use FaultType::{
-            BitFlip, DiskError, DiskFull, Kill, KillAll, LoseTail, Restart, RollingRestart, Stop,
+            BitFlip, DiskError, DiskFull, Kill, KillAll, LogDirFailure, LoseIndexes, LoseTail,
+            Restart, RollingRestart, Stop,
         };
         let is_of_all = |fault: &Fault| {
             fault.f == Maintenance::Upgrade.as_str()
@@ -106,7 +114,10 @@ impl Failures {
         };
         let ends_it = |fault: &&Fault| {
             (is_of_all(fault)
-                || matches!(fault.f.parse(), Ok(Kill | Stop | Restart | LoseTail | BitFlip)))
+                || matches!(
+                    fault.f.parse(),
+                    Ok(Kill | Stop | Restart | LoseTail | BitFlip | LoseIndexes | LogDirFailure)
+                ))
                 && fault
                     .healed
                     .is_none_or(|healed| i64::try_from(exit.at_ns).is_ok_and(|at| at <= healed))
@@ -124,13 +135,22 @@ impl Failures {
         };
         let damaged = hit().find(damages).map(|fault| fault.row);
         let bad_disk = exit.code.and(damaged.or(self.out_of_space.get(&node).copied()));
-        self.crashes.push(Crash { row, node, exit, bad_disk });
+        // A signal from outside has nothing to do with what the process logged.
+        let last_error = self.last_errors.remove(&node).filter(|_| exit.code.is_some());
+        self.crashes.push(Crash { row, node, exit, bad_disk, last_error });
     }
 }
 
-/// The class and the place of the root cause in a stack trace of the JVM. Kafka has classes of its own for what a failover brings,
+/// The class and the place of an exception that stands for a defect. Kafka has classes of its own for what a failover brings,
 /// and the runtime has them for I/O and timeouts. Those of the language itself mean a broken assumption.
 fn thrown(trace: &str) -> Option<(String, String)> {
+    let (package, class, place) = root_cause(trace)?;
+    let is_of_language = matches!(package, "java.lang" | "java.util" | "java.nio" | "scala");
+    (is_of_language && class != "InterruptedException").then_some((class, place))
+}
+
+/// The package, the class and the place of the root cause in a stack trace of the JVM.
+fn root_cause(trace: &str) -> Option<(&str, String, String)> {
     let mut lines = trace.rsplit("\nCaused by: ").next()?.lines();
     let head = lines.next()?;
     let head = head
@@ -138,11 +158,6 @@ fn thrown(trace: &str) -> Option<(String, String)> {
         .and_then(|rest| rest.split_once("\" "))
         .map_or(head, |(_, rest)| rest);
     let (package, class) = head.split(':').next()?.trim().rsplit_once('.')?;
-    if !matches!(package, "java.lang" | "java.util" | "java.nio" | "scala")
-        || class == "InterruptedException"
-    {
-        return None;
-    }
     let frames = lines.filter_map(|line| {
         line.trim_start().strip_prefix("at ")?.split('(').next()?.rsplit('/').next()
     });
@@ -153,7 +168,7 @@ fn thrown(trace: &str) -> Option<(String, String)> {
     // Compilers number their lambdas, as in `$anonfun$onComplete$4`.
     let method =
         names.next()?.split('$').find(|part| !matches!(*part, "" | "anonfun" | "lambda"))?;
-    Some((name(class), name(&format!("{}.{method}", names.next()?.split('$').next()?))))
+    Some((package, name(class), name(&format!("{}.{method}", names.next()?.split('$').next()?))))
 }
 
 /// The same of Rust's `thread 'main' panicked at src/log.rs:3:5:`.

@@ -165,7 +165,7 @@ impl Fault {
 
     /// Whether it ends the processes of its nodes at once.
     pub(crate) fn kills(&self) -> bool {
-        matches!(self.f.as_str(), "kill" | "kill-all" | "lose-tail" | "bit-flip")
+        matches!(self.f.as_str(), "kill" | "kill-all" | "lose-tail" | "bit-flip" | "lose-indexes")
     }
 
     /// What happened, as the end of a sentence: "node 2 was killed while leading orders-2".
@@ -182,6 +182,7 @@ impl Fault {
             ELECTION => "demoted".to_owned(),
             "restart" | "rolling-restart" => "restarted".to_owned(),
             "partition" | "isolate" | "isolate-leader" => "cut off from the others".to_owned(),
+            "lose-indexes" => "killed and deprived of indexes".to_owned(),
             "lose-tail" => "killed by a power loss".to_owned(),
             other => format!("hit by {other}"),
         }

@@ -33,11 +33,13 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for crash in ctx.around.failures.crashes.iter().filter(|_| !ctx.around.is_watch) {
         let excuse = crash.bad_disk.map(|row| Excuse::unspecified(BAD_DISK, Event::Fault(row)));
-        tally.add(Case::new(ctx.at(crash.row, None), &[crash.row]).excuse(excuse), *crash);
+        tally.add(Case::new(ctx.at(crash.row, None), &[crash.row]).excuse(excuse), crash);
     }
-    tally.told(|Crash { row, node, exit, .. }| {
+    tally.told(|&Crash { row, node, exit, ref last_error, .. }| {
+        let logged = last_error.as_ref().map(|(class, place)| format!(" The last error that it logged was {class} in {place}."));
+        let logged = logged.unwrap_or_default();
         let when = words::duration(i64::try_from(exit.at_ns).unwrap_or(i64::MAX));
-        let mut example = ctx.note(None, None, [row], format!("Broker {node} went down {when} into the run ({exit}), although no fault had stopped that process."));
+        let mut example = ctx.note(None, None, [row], format!("Broker {node} went down {when} into the run ({exit}), although no fault had stopped that process.{logged}"));
         example.more.extend([("exit_code".into(), exit.code.into()), ("signal".into(), exit.signal.into())]);
         example
     })

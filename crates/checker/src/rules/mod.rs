@@ -153,6 +153,7 @@ pub(crate) static RULES: &[Rule] = &[
     broker_crash::RULE,
     stuck_broker::RULE,
     broker_exception::RULE,
+    stuck::LOG,
     stuck::PRODUCER,
     stuck::CONSUMER,
     stuck::GROUP,

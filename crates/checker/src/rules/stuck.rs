@@ -1,5 +1,5 @@
 //! # What it is
-//! Once all faults were healed, a producer, a consumer, a group or a replica made no progress.
+//! Once all faults were healed, a producer, a consumer, a group, a replica or the final read made no progress.
 //!
 //! # How it is found
 //! From the row that ends the recovery of a run: one case for each task that `facts::recovery` leaves no doubt about. Each kind of task has
@@ -7,7 +7,9 @@
 
 use super::durations::lasting;
 use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
-use crate::catalogue::recovery::{STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_REPLICA};
+use crate::catalogue::recovery::{
+    STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_REPLICA, UNREADABLE_LOG,
+};
 use crate::facts::Context;
 use crate::facts::recovery::{Stalled, refusal, stalls};
 use crate::report::Example;
@@ -32,6 +34,11 @@ pub(super) const PRODUCER: Rule = Rule {
 pub(super) const CONSUMER: Rule = Rule { entry: &STUCK_CONSUMER, detect: of_consumers, ..PRODUCER };
 pub(super) const GROUP: Rule = Rule { entry: &STUCK_GROUP, detect: of_groups, ..PRODUCER };
 pub(super) const REPLICA: Rule = Rule { entry: &STUCK_REPLICA, detect: of_replicas, ..PRODUCER };
+pub(super) const LOG: Rule = Rule { entry: &UNREADABLE_LOG, detect: of_logs, ..PRODUCER };
+
+fn of_logs<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    detect(ctx, LOG, Task::ReadBack)
+}
 
 fn of_producers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     detect(ctx, PRODUCER, Task::Write)
@@ -69,8 +76,9 @@ fn example(ctx: &Context<'_>, one: Stalled<'_>) -> Example {
             .then(|| format!("Of {tries}, errors ended {}.", words::list_some(&errors, 3))),
     };
     let control = (stall.control_reads > 0).then(|| {
+        let part = if stall.task == Task::ReadBack { "the end of the topic" } else { "the topic" };
         format!(
-            "Meanwhile Perjury's own consumer read from the topic {}.",
+            "Meanwhile Perjury's own consumer read from {part} {}.",
             words::counted(stall.control_reads, "time", "times")
         )
     });
@@ -81,5 +89,6 @@ fn example(ctx: &Context<'_>, one: Stalled<'_>) -> Example {
         Vec::from_iter([Some(one.sentence()), attempts, control, new_client].into_iter().flatten())
             .join(" ");
     let key = if let [only] = &stall.keys[..] { Some(only.as_str()) } else { None };
-    lasting(ctx.note(key, None, [one.row], text), one.ns)
+    let offset = key.and_then(|key| stall.offsets.get(key).copied());
+    lasting(ctx.note(key, offset, [one.row], text), one.ns)
 }

@@ -41,10 +41,7 @@ pub(crate) fn completions(args: &Completions) -> Result<ExitCode> {
 fn with_values(arg: Arg) -> Arg {
     let composed = [FaultKind::KillAll, FaultKind::RollingRestart, FaultKind::IsolateLeader];
     let faults = || {
-        FaultKind::BREAKING
-            .iter()
-            .chain(FaultKind::OF_STORES)
-            .copied()
+        FaultKind::injectable()
             .chain(composed)
             .map(FaultKind::as_str)
             .chain(perjury_history::Maintenance::ALL.iter().map(|one| one.as_str()))

@@ -221,6 +221,52 @@ fn bugs_in_one_run_keep_their_own_causes() {
     }
 }
 
+/// Recorded on 4.4.0, which does not start with a torn file in its cache of remote indexes.
+#[test]
+fn a_crash_names_the_last_error_of_its_broker_and_lost_indexes_do_not_excuse_it() {
+    let report = recorded("torn-index-cache");
+    let crash = &report["anomalies"]["broker-crash"];
+    assert_eq!((&crash["judgement"], &crash["count"]), (&"violation".into(), &1.into()));
+    let sentence = crash["examples"][0]["sentence"].as_str().unwrap();
+    assert!(sentence.ends_with("CorruptIndexException in OffsetIndex.sanityCheck."), "{sentence}");
+}
+
+#[test]
+#[ignore = "starts Apache Kafka: needs java and mvn"]
+fn varied_records_are_read_back_from_remote_storage_on_brokers_with_two_log_directories() {
+    let schedule = [
+        "store-outage leader at 8s for 3s",
+        "move-log-dir at 12s for 1s",
+        "alter-topic at 14s for 1s",
+        "alter-broker at 15s for 1s",
+        "log-dir-failure leader at 17s for 7s",
+    ];
+    let mut args =
+        vec!["--tiered-storage", "--varied-records", "--log-dirs", "2", "--partitions", "2"];
+    args.extend(["--rate", "60", "-c", "4", "--time-limit", "45s", "--send-timeout", "30s"]);
+    args.extend(schedule.iter().flat_map(|fault| ["--schedule", fault]));
+    let report = run(&args);
+    assert_eq!(
+        (&report["verdict"], &report["coverage"]["faults_witnessed"]),
+        (&"valid".into(), &5.into()),
+        "{report:#}"
+    );
+}
+
+#[test]
+#[ignore = "starts two versions of Apache Kafka: needs java and mvn"]
+fn a_large_group_that_changes_its_protocol_is_stuck_only_on_the_release_with_that_bug() {
+    let options = "-w group --mixed-protocols --member-size 30000 --rate 40 -c 6 --time-limit 30s --send-timeout 30s \
+        --cluster-set message.max.bytes=20000 --cluster-set offsets.topic.compression.codec=1 \
+        --cluster-set group.consumer.heartbeat.interval.ms=500 --cluster-set group.consumer.min.heartbeat.interval.ms=500";
+    let stuck = ["4.2.0", "4.4.0"].map(|version| {
+        let mut args = Vec::from_iter(options.split_whitespace());
+        args.extend(["--cluster-version", version, "--schedule", "kill coordinator at 18s for 8s"]);
+        count(&run(&args), "stuck-group")
+    });
+    assert_eq!(stuck, [1, 0]);
+}
+
 fn recorded(name: &str) -> Value {
     let file = format!("{}/tests/recordings/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
     serde_json::from_slice(&ended(binary().args(["check", &file, "-o", "json"])).stdout).unwrap()

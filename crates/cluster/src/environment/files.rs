@@ -15,8 +15,8 @@ pub(crate) struct Damage {
     pub(crate) file: PathBuf,
     /// Bytes before.
     pub(crate) before: u64,
-    /// Bytes after.
-    pub(crate) after: u64,
+    /// Bytes after, unless it was removed.
+    pub(crate) after: Option<u64>,
     /// How many bits of what is left differ from the copy.
     pub(crate) flipped: u64,
 }
@@ -49,7 +49,7 @@ fn collect(dir: &Path, suffix: &str, depth: u32, found: &mut Vec<PathBuf>) -> io
 }
 
 /// Copies `file` of `data` into `originals`, under the same name.
-fn keep(file: &Path, data: &Path, originals: &Path) -> io::Result<PathBuf> {
+pub(super) fn keep(file: &Path, data: &Path, originals: &Path) -> io::Result<PathBuf> {
     let copy = originals.join(file.strip_prefix(data).unwrap_or(file));
     if let Some(dir) = copy.parent() {
         fs::create_dir_all(dir)?;
@@ -77,7 +77,7 @@ pub(crate) fn cut_tails(
         let before = fs::metadata(&copy)?.len();
         let rest = before * u64::from(100 - percent.min(100)) / 100;
         OpenOptions::new().write(true).open(&file)?.set_len(rest)?;
-        let after = fs::metadata(&file)?.len();
+        let after = Some(fs::metadata(&file)?.len());
         all.push(Damage { file, before, after, flipped: 0 });
     }
     Ok(all)
@@ -112,13 +112,13 @@ pub(crate) fn flip_bits(
             let copy = originals.join(file.strip_prefix(data).unwrap_or(&file));
             let flipped = differing_bits(&copy, &file)?;
             let (before, after) = (fs::metadata(&copy)?.len(), fs::metadata(&file)?.len());
-            Ok(Damage { file, before, after, flipped })
+            Ok(Damage { file, before, after: Some(after), flipped })
         })
         .collect()
 }
 
 /// A number below `bound` (none when that is 0), by Knuth's linear congruential generator.
-fn choose(drawn: &mut u64, bound: u64) -> Option<u64> {
+pub(super) fn choose(drawn: &mut u64, bound: u64) -> Option<u64> {
     *drawn = drawn.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
     (*drawn >> 16).checked_rem(bound)
 }
@@ -167,7 +167,7 @@ mod tests {
         fs::write(metadata.join("00000000000000000000.log"), [4; 100]).unwrap();
         let damage = cut_tails(&data, ".log", 40, &["forced-0"], &originals).unwrap();
         assert_eq!(damage.len(), 1);
-        assert_eq!((damage[0].before, damage[0].after), (1000, 600));
+        assert_eq!((damage[0].before, damage[0].after), (1000, Some(600)));
         let newest = "t-0/00000000000000000500.log";
         assert_eq!(fs::read(originals.join(newest)).unwrap(), [2; 1000]);
         assert_eq!(fs::read(data.join(newest)).unwrap(), [2; 600]);

@@ -3,8 +3,11 @@
 pub(crate) mod clock;
 mod disk;
 pub(crate) mod files;
+pub(crate) mod folders;
+pub(crate) mod indexes;
 
 pub use disk::Disk;
+pub use folders::LOG_DIRS_MAX;
 
 pub(crate) use clock::{SkewedClock, library};
 

@@ -2,7 +2,7 @@
 
 use super::LocalProcesses;
 use crate::driver::{DriverError, Outcomes, to_each, unsupported};
-use crate::environment::{DISK, FaultEnvironment, files};
+use crate::environment::{DISK, FaultEnvironment, files, indexes};
 use crate::error::about;
 use crate::fault::{FaultDomain, FaultKind, FaultObservation, FaultSettings, FaultSpec, sight};
 use crate::node::NodeId;
@@ -48,6 +48,9 @@ impl LocalProcesses {
             FaultDomain::Frames => {
                 witness.sights = self.frames(&environment).apply(fault, node).await?
             }
+            FaultDomain::Disk if fault.kind == FaultKind::LogDirFailure => {
+                witness.sights = vec![self.fail_log_dir(node, settings.pick).await?];
+            }
             FaultDomain::Disk => {
                 witness.sights = self.apply_disk(&environment, fault.kind, settings, node).await?;
             }
@@ -67,6 +70,9 @@ impl LocalProcesses {
         match fault.kind.domain() {
             FaultDomain::Frames => {
                 witness.sights = self.frames(&environment).heal(fault, node).await?
+            }
+            FaultDomain::Disk if fault.kind == FaultKind::LogDirFailure => {
+                witness.sights = vec![self.restore_log_dirs(node).await?];
             }
             FaultDomain::Disk => {
                 witness.sights = self.heal_disk(&environment, fault.kind, node).await?
@@ -103,7 +109,10 @@ impl LocalProcesses {
         let damage = move || damage_files(kind, &settings, data, forced, originals);
         let damage = blocking(damage).await.map_err(about("a node's log files"))?;
         let at_ns = self.now_ns();
-        witness.sights = damage.into_iter().map(|damage| damage_sight(&damage, at_ns)).collect();
+        witness.sights = match kind {
+            FaultKind::LoseIndexes => vec![losses_sight(&damage, at_ns)],
+            _ => damage.into_iter().map(|damage| damage_sight(&damage, at_ns)).collect(),
+        };
         Ok(witness.judge())
     }
 
@@ -210,15 +219,31 @@ fn damage_files(
     originals: PathBuf,
 ) -> io::Result<Vec<files::Damage>> {
     let suffix = settings.log_suffix.as_str();
-    if kind == FaultKind::BitFlip {
-        files::flip_bits(&data, suffix, settings.flips, settings.pick, &originals)
-    } else {
-        files::cut_tails(&data, suffix, settings.tail_percent, forced, &originals)
+    match kind {
+        FaultKind::BitFlip => {
+            files::flip_bits(&data, suffix, settings.flips, settings.pick, &originals)
+        }
+        FaultKind::LoseIndexes => indexes::lose(&data, settings.pick, &originals),
+        _ => files::cut_tails(&data, suffix, settings.tail_percent, forced, &originals),
+    }
+}
+
+/// They may be thousands, so they are only counted. The copies of the originals show which they were.
+fn losses_sight(all: &[files::Damage], at_ns: u64) -> FaultObservation {
+    let removed = all.iter().filter(|one| one.after.is_none()).count();
+    let torn = all.iter().filter(|one| one.after.is_some_and(|after| after < one.before)).count();
+    FaultObservation {
+        what: "indexes, snapshots, checkpoints and caches".to_owned(),
+        before: None,
+        after: format!("{removed} removed, {torn} torn"),
+        at_ns,
+        shows: removed + torn > 0,
     }
 }
 
 fn damage_sight(damage: &files::Damage, at_ns: u64) -> FaultObservation {
     let files::Damage { file, before, after, flipped } = damage;
+    let after = &after.unwrap_or(0);
     let what = file.display();
     if *flipped > 0 || before == after {
         let shows = *flipped > 0 && before == after;

@@ -2,6 +2,7 @@
 
 mod clocks;
 mod context;
+mod folders;
 mod inject;
 mod network;
 mod placed;

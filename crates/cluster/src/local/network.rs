@@ -89,7 +89,12 @@ impl LocalProcesses {
         is_on: bool,
     ) -> Result<Seen, DriverError> {
         let (environment, clock) = (self.environment()?, self.context().clock());
-        let each = nodes.iter().map(|node| environment.store.set(fault, *node, is_on, clock));
+        let each = nodes.iter().map(|node| async {
+            match self.context().abilities.kafka {
+                Some(_) => self.set_remote_storage(*node, is_on).await,
+                None => environment.store.set(fault, *node, is_on, clock).await,
+            }
+        });
         let seen = futures::future::try_join_all(each).await?;
         Ok(nodes.iter().map(|node| vec![*node]).zip(seen).collect())
     }

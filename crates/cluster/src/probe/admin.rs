@@ -1,13 +1,16 @@
-//! Questions that change nothing in a cluster: its settings, and what it permits this client.
+//! The settings of a cluster, and what it permits this client.
 
 use super::types::ProbeError;
 use super::wire::{Connection, topic_name};
 use crate::node::NodeId;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::incremental_alter_configs_request::{
+    AlterConfigsResource, AlterableConfig,
+};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{
-    DescribeConfigsRequest, EndTxnRequest, GroupId, HeartbeatRequest, MetadataRequest,
-    TransactionalId,
+    DescribeConfigsRequest, EndTxnRequest, GroupId, HeartbeatRequest,
+    IncrementalAlterConfigsRequest, MetadataRequest, TransactionalId,
 };
 use kafka_protocol::protocol::StrBytes;
 use std::collections::BTreeMap;
@@ -26,6 +29,17 @@ pub enum SettingsOf<'a> {
     Group(&'a str),
     /// A broker's. Only that broker can be asked.
     Broker(NodeId),
+}
+
+impl SettingsOf<'_> {
+    /// Its type and its name in the protocol.
+    fn resource(self) -> (i8, String) {
+        match self {
+            SettingsOf::Topic(topic) => (2, topic.to_owned()),
+            SettingsOf::Group(group) => (32, group.to_owned()),
+            SettingsOf::Broker(node) => (4, node.0.to_string()),
+        }
+    }
 }
 
 /// Where the value of a setting comes from.
@@ -71,11 +85,7 @@ impl Connection {
         deadline: Instant,
     ) -> Result<BTreeMap<String, (String, Origin)>, ProbeError> {
         let version = self.version::<DescribeConfigsRequest>(1, 4)?;
-        let (kind, name) = match of {
-            SettingsOf::Topic(topic) => (2, topic.to_owned()),
-            SettingsOf::Group(group) => (super::share::GROUP, group.to_owned()),
-            SettingsOf::Broker(node) => (4, node.0.to_string()),
-        };
+        let (kind, name) = of.resource();
         let resource = DescribeConfigsResource::default()
             .with_resource_type(kind)
             .with_resource_name(StrBytes::from_string(name))
@@ -98,6 +108,34 @@ impl Connection {
             Some((one.name.to_string(), (one.value.as_ref()?.to_string(), origin)))
         });
         Ok(all.collect())
+    }
+
+    /// Changes one setting. A group need not exist for that.
+    ///
+    /// # Errors
+    /// [`ProbeError`].
+    pub async fn set(
+        &mut self,
+        of: SettingsOf<'_>,
+        name: &str,
+        value: &str,
+        deadline: Instant,
+    ) -> Result<(), ProbeError> {
+        let version = self.version::<IncrementalAlterConfigsRequest>(0, 1)?;
+        let setting = AlterableConfig::default()
+            .with_name(name.to_owned().into())
+            .with_value(Some(value.to_owned().into()));
+        let (kind, resource) = of.resource();
+        let resource = AlterConfigsResource::default()
+            .with_resource_type(kind)
+            .with_resource_name(resource.into());
+        let request = IncrementalAlterConfigsRequest::default()
+            .with_resources(vec![resource.with_configs(vec![setting])]);
+        let answer = self.request(&request, version, deadline).await?;
+        answer
+            .responses
+            .iter()
+            .try_for_each(|one| self.check(one.error_code, one.error_message.as_ref()))
     }
 
     /// Those of these operations that are denied on a topic, which need not exist (KIP-430). None if the broker does not say.

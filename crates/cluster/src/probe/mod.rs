@@ -6,6 +6,7 @@
 mod admin;
 mod advice;
 mod clients;
+mod log_dirs;
 mod offsets;
 mod replicas;
 mod sasl;

@@ -23,6 +23,9 @@ use tokio::time::Instant;
 /// The timestamp that asks ListOffsets for the end of a log.
 const LATEST: i64 = -1;
 
+/// Those that ask for the start of a log, and for the start of its local part (KIP-405).
+const EARLIEST: [i64; 2] = [-2, -4];
+
 /// The one that asks for the record with the largest timestamp (KIP-734).
 pub const MAX_TIMESTAMP: i64 = -3;
 
@@ -100,6 +103,26 @@ impl Connection {
             (p.partition_index, if p.error_code == 0 { Ok(end) } else { Err(p.error_code) })
         });
         Ok(reply.collect())
+    }
+
+    /// The offsets that are only in remote storage, in a partition that this broker leads.
+    pub(crate) async fn remote_offsets(
+        &mut self,
+        (topic, partition): (&str, i32),
+        deadline: Instant,
+    ) -> Result<std::ops::Range<i64>, ProbeError> {
+        let version = self.version::<ListOffsetsRequest>(8, 8)?;
+        let mut starts = [0; 2];
+        // A log that is cut between the two requests must not seem to have more remote records, so its own start is asked for last.
+        for (start, timestamp) in starts.iter_mut().zip(EARLIEST).rev() {
+            let request = list_offsets(topic, &[(partition, -1)].into(), timestamp);
+            let answer = self.request(&request, version, deadline).await?;
+            for one in answer.topics.iter().flat_map(|topic| &topic.partitions) {
+                self.check(one.error_code, None)?;
+                *start = one.offset;
+            }
+        }
+        Ok(starts[0]..starts[1])
     }
 
     /// The offset and the timestamp of the record with the largest timestamp, in a partition that this broker leads in `epoch`.

@@ -3,46 +3,11 @@
 use super::types::ProbeError;
 use super::wire::Connection;
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use kafka_protocol::messages::incremental_alter_configs_request::{
-    AlterConfigsResource, AlterableConfig,
-};
-use kafka_protocol::messages::{
-    DescribeShareGroupOffsetsRequest, GroupId, IncrementalAlterConfigsRequest,
-};
+use kafka_protocol::messages::{DescribeShareGroupOffsetsRequest, GroupId};
 use perjury_history::wire::Offsets;
 use tokio::time::Instant;
 
-/// The type of a group among the resources that have settings.
-pub(super) const GROUP: i8 = 32;
-
 impl Connection {
-    /// Changes a setting of a group, which need not exist.
-    ///
-    /// # Errors
-    /// [`ProbeError`].
-    pub async fn set_for_group(
-        &mut self,
-        group: &str,
-        name: &str,
-        value: &str,
-        deadline: Instant,
-    ) -> Result<(), ProbeError> {
-        let version = self.version::<IncrementalAlterConfigsRequest>(0, 1)?;
-        let setting = AlterableConfig::default()
-            .with_name(name.to_owned().into())
-            .with_value(Some(value.to_owned().into()));
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(GROUP)
-            .with_resource_name(group.to_owned().into());
-        let request = IncrementalAlterConfigsRequest::default()
-            .with_resources(vec![resource.with_configs(vec![setting])]);
-        let answer = self.request(&request, version, deadline).await?;
-        answer
-            .responses
-            .iter()
-            .try_for_each(|one| self.check(one.error_code, one.error_message.as_ref()))
-    }
-
     /// The stored start offsets of a share group that this broker coordinates. It is done with all records below them.
     ///
     /// # Errors

@@ -77,7 +77,7 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 64] = [
+const RANKED: [&Entry; 65] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
@@ -131,6 +131,7 @@ const RANKED: [&Entry; 64] = [
     &durability::UNSEEN,
     &transactions::HANGING_TRANSACTION,
     &clients::CLIENT_CRASH,
+    &recovery::UNREADABLE_LOG,
     &recovery::STUCK_PRODUCER,
     &recovery::STUCK_CONSUMER,
     &recovery::STUCK_GROUP,

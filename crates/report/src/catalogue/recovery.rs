@@ -80,3 +80,23 @@ pub const STUCK_REPLICA: Entry = Entry {
     legal_if: "",
     source: SOURCE,
 };
+
+pub const UNREADABLE_LOG: Entry = Entry {
+    name: "unreadable-log",
+    counted: ("log could not be read to its end", "logs could not be read to their ends"),
+    title: "a log cannot be read from its start to its end after all faults were healed",
+    origin: Origin::Perjury,
+    clause: Clause::Progress,
+    meaning: "A new consumer did not get past some offset of a partition, although the log goes on and no fault was left.",
+    impact: "A consumer that has fallen behind, or starts at the beginning, stops there. The records behind that offset are out of its reach.",
+    how: "At the end of a run a new consumer reads every partition from its start. It is stuck if it makes no progress for 30 s, or longer if its \
+          timeouts explain that, while a control reads the newest records of the topic.",
+    causes: &[
+        "a remote segment or its index that the broker cannot load",
+        "a damaged batch or index in a local segment",
+        "a log start offset at which no segment begins",
+    ],
+    advice: "Read the log of the partition's leader at the end of the run, and dump the segment that has this offset.",
+    legal_if: "",
+    source: SOURCE,
+};

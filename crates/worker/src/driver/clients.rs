@@ -163,10 +163,10 @@ impl RemotePair {
 #[async_trait]
 impl Pair for RemotePair {
     fn send(&self, batch: Batch<'_>) -> BoxStream<'static, Answer> {
-        let records = batch.each(|key, body, timestamp| {
+        let records = batch.each(|own, body, timestamp| {
             let (value, header) =
                 if batch.tombstone { (None, Some(body.into())) } else { (Some(body.into()), None) };
-            Outgoing { key: key.into(), value, header, timestamp }
+            Outgoing { key: crate::payload::record_key(own).into(), value, header, timestamp }
         });
         let (count, is_unusable) = (records.len(), Arc::clone(&self.producer.is_unusable));
         let request = Request::Send { topic: batch.topic, partition: batch.partition, records };

@@ -8,7 +8,9 @@
 use crate::outcome::{self, PollError};
 use crate::payload;
 use crate::seam::{AskError, Polled, Received, STUCK};
-use perjury_history::OpError;
+use crate::varied::Whole;
+use perjury_history::{OpError, RecordMeta};
+use rdkafka::Timestamp;
 use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
@@ -181,7 +183,21 @@ pub(crate) fn poll<C: ConsumerContext>(
     None
 }
 
+fn varied(topic: &str, message: &BorrowedMessage<'_>) -> Option<(i64, Option<String>)> {
+    let headers = message.headers()?.iter().map(|header| (header.key, header.value));
+    let timestamp = message.timestamp();
+    let create_time =
+        timestamp.to_millis().filter(|_| matches!(timestamp, Timestamp::CreateTime(_)));
+    Whole { key: message.key(), value: message.payload(), headers, create_time }
+        .read(&format!("{topic}-{}", message.partition()))
+}
+
 fn take(polled: &mut Polled, topic: &str, message: &BorrowedMessage<'_>) {
+    if let Some((value, corrupt)) = varied(topic, message) {
+        let meta =
+            RecordMeta { ts: message.timestamp().to_millis(), corrupt, ..RecordMeta::default() };
+        return polled.push(message.partition(), message.offset(), value.into(), meta);
+    }
     let header = || message.headers()?.iter().find(|header| header.key == payload::HEADER)?.value;
     let received = Received {
         partition: message.partition(),

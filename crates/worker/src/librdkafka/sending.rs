@@ -8,6 +8,7 @@ use super::LogContext;
 use crate::outcome::{self, Outcome};
 use crate::payload;
 use crate::seam::{Answer, Batch};
+use crate::varied::Contents;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use rdkafka::ClientConfig;
@@ -31,19 +32,29 @@ struct Destination {
     topic: String,
     partition: i32,
     tombstone: bool,
+    is_varied: bool,
 }
 
 impl Destination {
-    fn enqueue(&self, key: &str, body: &str, timestamp: Option<i64>) -> Enqueued {
+    fn enqueue(&self, value: i64, body: &str, timestamp: Option<i64>) -> Enqueued {
+        let (key, varied) =
+            (payload::record_key(value), self.is_varied.then(|| Contents::of(value)));
         let record = FutureRecord {
             timestamp,
-            ..FutureRecord::to(&self.topic).partition(self.partition).key(key)
+            ..FutureRecord::to(&self.topic).partition(self.partition).key(key.as_bytes())
         };
-        let record = match self.tombstone {
-            true => record.headers(
-                OwnedHeaders::new().insert(Header { key: payload::HEADER, value: Some(body) }),
-            ),
-            false => record.payload(body),
+        let first =
+            || OwnedHeaders::new().insert(Header { key: payload::HEADER, value: Some(body) });
+        let record = match &varied {
+            Some(Contents { key, value, headers }) => {
+                let add = |all: OwnedHeaders, (key, value): &(String, Option<Vec<u8>>)| {
+                    all.insert(Header { key, value: value.as_deref() })
+                };
+                let headers = Some(headers.iter().fold(first(), add));
+                FutureRecord { key: key.as_deref(), payload: value.as_deref(), headers, ..record }
+            }
+            None if self.tombstone => record.headers(first()),
+            None => record.payload(body.as_bytes()),
         };
         self.producer.send_result(record).map_err(|(error, _)| outcome::of_send(&error).into())
     }
@@ -64,16 +75,18 @@ pub(super) fn send(
     portion: Option<usize>,
 ) -> BoxStream<'static, Answer> {
     let Batch { topic, partition, tombstone, .. } = batch;
-    let to = Destination { producer: producer.clone(), topic: topic.into(), partition, tombstone };
+    let (producer, is_varied) = (producer.clone(), batch.varied.is_some());
+    let to = Destination { producer, topic: topic.into(), partition, tombstone, is_varied };
     let is_needed =
         |size: &usize| batch.is_awaited && batch.values.len() > IN_FLIGHT_MAX.max(*size);
     let Some(size) = portion.filter(is_needed) else {
-        let all = batch.each(|key, body, timestamp| to.enqueue(key, body, timestamp));
+        let all = batch.each(|value, body, timestamp| to.enqueue(value, body, timestamp));
         return futures::stream::iter(all).then(answer).boxed();
     };
-    let records = batch.each(|key, body, timestamp| (key.to_owned(), body.to_owned(), timestamp));
-    let waiting =
-        records.into_iter().map(move |(key, body, timestamp)| to.enqueue(&key, &body, timestamp));
+    let records = batch.each(|value, body, timestamp| (value, body.to_owned(), timestamp));
+    let waiting = records
+        .into_iter()
+        .map(move |(value, body, timestamp)| to.enqueue(value, &body, timestamp));
     let portions = Portions { waiting, size, in_flight: VecDeque::new(), failure: None };
     futures::stream::unfold(portions, Portions::next).take(batch.values.len()).boxed()
 }
@@ -129,6 +142,7 @@ mod tests {
             sequence: 0,
             record_size: 0,
             ahead_ms: None,
+            varied: None,
             is_awaited: true,
         };
         cluster.broker_down(1).unwrap();

@@ -10,7 +10,7 @@ mod transactions;
 mod wait;
 
 pub(crate) use self::group::GroupMember;
-pub(crate) use self::wait::{Wait, with_control};
+pub(crate) use self::wait::{Control, Wait, with_control};
 
 use self::clients::Kept;
 use crate::generator::OpStream;
@@ -90,6 +90,19 @@ impl Survivors {
     }
 }
 
+/// The longest of these client properties, or `least`.
+fn longest(plan: &WorkerPlan, names: &[&str], least: Duration) -> Duration {
+    let given =
+        names.iter().filter_map(|name| plan.client.properties.expose().get(*name)?.parse().ok());
+    given.map(Duration::from_millis).fold(least, Duration::max)
+}
+
+/// How long the timeouts that the user has set may hold up a consumer.
+pub(crate) fn timeouts_of_reads(plan: &WorkerPlan) -> Duration {
+    let names = ["socket.timeout.ms", "fetch.wait.max.ms", "fetch.max.wait.ms"];
+    longest(plan, &names, Duration::ZERO).saturating_mul(2)
+}
+
 /// For how many milliseconds the timeouts of a plan may hold up a client that works. A request that was lost in the last fault has to time out, and
 /// so may the first one to a new leader. A group waits for its silent members besides.
 #[must_use]
@@ -97,27 +110,18 @@ pub fn timeouts_ms(plan: &WorkerPlan) -> u64 {
     /// Kafka's default for `group.consumer.session.timeout.ms` and `group.share.session.timeout.ms`, and some heartbeats.
     const BROKERS_SESSION: Duration = Duration::from_secs(55);
     let properties = plan.client.properties.expose();
-    let longest = |names: &[&str], least: Duration| {
-        let given = names.iter().filter_map(|name| properties.get(*name)?.parse().ok());
-        given.map(Duration::from_millis).fold(least, Duration::max)
-    };
     let transaction_ms = if plan.has_transactions() { plan.transaction_timeout_ms } else { 0 };
     let request = longest(
-        &[
-            "request.timeout.ms",
-            "socket.timeout.ms",
-            "message.timeout.ms",
-            "delivery.timeout.ms",
-            "fetch.wait.max.ms",
-            "fetch.max.wait.ms",
-        ],
+        plan,
+        &["request.timeout.ms", "message.timeout.ms", "delivery.timeout.ms"],
         Duration::from_millis(plan.client.send_timeout_ms.max(transaction_ms)),
     );
-    let session = longest(&["session.timeout.ms", "max.poll.interval.ms"], SESSION_TIMEOUT);
-    let of_request = request.saturating_mul(2);
+    let session = longest(plan, &["session.timeout.ms", "max.poll.interval.ms"], SESSION_TIMEOUT);
+    let of_request = request.saturating_mul(2).max(timeouts_of_reads(plan));
     let all = match plan.workload {
         Workload::Group
-            if properties.get("group.protocol").is_none_or(|name| name != "consumer") =>
+            if properties.get("group.protocol").is_none_or(|name| name != "consumer")
+                && !plan.client.mixed_protocols =>
         {
             of_request.saturating_add(session.saturating_mul(2))
         }
@@ -167,11 +171,11 @@ pub async fn run(
                 of_replicas(shared, cluster, in_sync, stop)
             )
         };
-        let (recovery, replicas) = with_control(shared, tasks).await;
+        let (recovery, replicas) = with_control(shared, Control::AtTheStart, tasks).await;
         let mut recovery = recovery?;
         recovery.stalls.extend(replicas);
         if !stop.is_cancelled() {
-            record(shared, recovery)?;
+            record(shared, recovery, timeouts_ms(&shared.plan))?;
         }
     }
     tokio::join!(
@@ -181,8 +185,12 @@ pub async fn run(
     Ok(())
 }
 
-pub(crate) fn record(shared: &Shared, mut recovery: Recovery) -> Result<(), SessionError> {
-    recovery.timeouts_ms = timeouts_ms(&shared.plan);
+pub(crate) fn record(
+    shared: &Shared,
+    mut recovery: Recovery,
+    timeouts_ms: u64,
+) -> Result<(), SessionError> {
+    recovery.timeouts_ms = timeouts_ms;
     shared.recorder.record(Draft::new(
         Process::Cluster,
         Kind::Info,

@@ -49,32 +49,50 @@ impl<'a> Wait<'a> {
         !self.stall.errors.is_empty()
     }
 
+    pub(crate) fn waited(&self) -> Duration {
+        Duration::from_nanos(self.shared.recorder.now().abs_diff(self.stall.since))
+    }
+
+    /// How often the control has read since the last progress.
+    pub(crate) fn control_reads(&self) -> u64 {
+        self.shared.survivors.control_reads.load(Ordering::Relaxed) - self.control_reads
+    }
+
     pub(crate) fn is_over(&self) -> bool {
-        let waited = Duration::from_nanos(self.shared.recorder.now().abs_diff(self.stall.since));
-        waited > self.limit || self.stop.is_cancelled()
+        self.waited() > self.limit || self.stop.is_cancelled()
     }
 
     /// Gives up on these topic-partitions.
     pub(crate) fn stall(mut self, keys: impl IntoIterator<Item = String>) -> Stall {
         self.stall.keys.extend(keys);
         self.stall.until = self.shared.recorder.now();
-        self.stall.control_reads =
-            self.shared.survivors.control_reads.load(Ordering::Relaxed) - self.control_reads;
+        self.stall.control_reads = self.control_reads();
         self.stall
     }
 }
 
+/// Where the control reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Control {
+    AtTheStart,
+    AtTheEnd,
+}
+
 /// Does `work`. If that takes long, a consumer of librdkafka reads the topic again and again meanwhile. It is not part of the history.
-pub(crate) async fn with_control<T>(shared: &Shared, work: impl Future<Output = T>) -> T {
+pub(crate) async fn with_control<T>(
+    shared: &Shared,
+    at: Control,
+    work: impl Future<Output = T>,
+) -> T {
     let done = CancellationToken::new();
     let working = async {
         let _done = done.drop_guard_ref();
         work.await
     };
-    tokio::join!(working, control(shared, &done)).0
+    tokio::join!(working, control(shared, at, &done)).0
 }
 
-async fn control(shared: &Shared, done: &CancellationToken) {
+async fn control(shared: &Shared, at: Control, done: &CancellationToken) {
     const HEALTHY: Duration = Duration::from_secs(2);
     const EVERY: Duration = Duration::from_millis(400);
     let settings = ClientSettings {
@@ -88,7 +106,10 @@ async fn control(shared: &Shared, done: &CancellationToken) {
             return;
         };
         client.end_producer();
-        if client.assign(&all, |_| None).await.is_ok() {
+        let start = |partition| {
+            shared.progress.last_acknowledged(partition).filter(|_| at == Control::AtTheEnd)
+        };
+        if client.assign(&all, start).await.is_ok() {
             let polled = done.run_until_cancelled(client.poll(HEALTHY, 1)).await;
             let has_read =
                 polled.is_some_and(|polled| !polled.is_empty() || !polled.ends.is_empty());

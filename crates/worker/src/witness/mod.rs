@@ -150,6 +150,16 @@ pub(crate) fn record(recorder: &Recorder, testimony: &Testimony) -> Result<(), R
 
 /// The value of a record on the wire, if it is one of this topic-partition's and intact.
 pub(crate) fn value_of(record: &perjury_records::Record, key: &str) -> Option<i64> {
+    let whole = crate::varied::Whole {
+        key: record.key.as_deref(),
+        value: record.value.as_deref(),
+        headers: record.headers.iter().map(|(name, bytes)| (name.as_str(), bytes.as_deref())),
+        create_time: (record.timestamp_type == perjury_records::TimestampType::Creation)
+            .then_some(record.timestamp),
+    };
+    if let Some((value, flaw)) = whole.read(key) {
+        return flaw.is_none().then_some(value);
+    }
     let payload = record.value.as_ref().or_else(|| record.headers.values().next()?.as_ref())?;
     crate::payload::intact(payload, record.key.as_deref()?, key)
 }

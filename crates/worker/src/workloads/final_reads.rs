@@ -4,6 +4,7 @@
 //! the highest acknowledged offset, so that a lost tail lies *inside* the log and not past its end; then it reads every partition
 //! from the beginning to its end offset, within a time limit, and records whether it got there.
 
+use super::reading::read_all;
 use crate::client::Client;
 use crate::generator::OpStream;
 use crate::plan::TopicSettings;
@@ -210,110 +211,4 @@ async fn end_offsets(shared: &Shared) -> Result<BTreeMap<i32, i64>, String> {
     let ends = probe.ends(partitions, Duration::from_secs(5)).await.map_err(|e| e.to_string());
     probe.close().await;
     ends
-}
-
-/// How long a partition must give nothing more before it counts as read to its end: longer than brokers hold back a fetch for
-/// which there is nothing (`fetch.max.wait.ms` is 500 by default).
-const SILENCE: Duration = Duration::from_secs(1);
-
-/// How far a partition was read.
-#[derive(Debug, Default)]
-struct Reading {
-    at: i64,
-    /// Whether the consumer saw the end of the partition. The end of a log can be holes or markers, which no record reaches. But a
-    /// new leader may also report an end that is too low.
-    is_ended: bool,
-    /// Since when it has returned nothing, although its log continues up to the target.
-    silent_since: Option<Instant>,
-}
-
-impl Reading {
-    /// The consumer is at `position`. Whether the leader is to be asked for the end of the log.
-    fn is_doubtful(&mut self, position: i64, target: i64, now: Instant) -> bool {
-        if position > self.at {
-            self.at = position;
-            self.silent_since = None;
-        }
-        if self.silent_since.is_some_and(|since| now.duration_since(since) >= SILENCE) {
-            self.at = target.max(self.at);
-        }
-        self.at < target && self.is_ended && self.silent_since.is_none()
-    }
-}
-
-/// Reads partitions from the beginning to these offsets, and returns by key how far it got until `limit`.
-pub(super) async fn read_all(
-    session: &mut Session,
-    targets: &BTreeMap<i32, i64>,
-    limit: Instant,
-    stop: &CancellationToken,
-) -> Result<BTreeMap<String, i64>, SessionError> {
-    let starts = targets.keys().map(|partition| (*partition, None)).collect();
-    read_from(session, &starts, targets, limit, stop).await
-}
-
-/// The same from these offsets. A read that does not start at the beginning ends when it loses its position.
-pub(super) async fn read_from(
-    session: &mut Session,
-    starts: &BTreeMap<i32, Option<i64>>,
-    targets: &BTreeMap<i32, i64>,
-    limit: Instant,
-    stop: &CancellationToken,
-) -> Result<BTreeMap<String, i64>, SessionError> {
-    let client = &session.shared.plan.client;
-    let (wait, most) = (Duration::from_millis(client.poll_ms.max(200)), client.poll_records_max);
-    let is_whole = starts.values().all(Option::is_none);
-    session.assign_at(starts, is_whole).await?;
-    let begun = |(partition, start): (&i32, &Option<i64>)| {
-        (*partition, Reading { at: start.unwrap_or(0), ..Reading::default() })
-    };
-    let fresh = || starts.iter().map(begun).collect::<BTreeMap<_, _>>();
-    let mut reached = fresh();
-    while Instant::now() < limit && !stop.is_cancelled() {
-        let polled = session.poll(wait, most).await?;
-        if polled.lost.is_some() {
-            if !is_whole {
-                break;
-            }
-            session.assign_at(starts, true).await?;
-            reached = fresh();
-            continue;
-        }
-        for (partition, reading) in &mut reached {
-            let (client, target) = (session.client(), targets[partition]);
-            let position = client.position(*partition).unwrap_or(0);
-            reading.is_ended |= polled.ends.contains(partition);
-            if reading.is_doubtful(position, target, Instant::now()) {
-                let reported = client.watermarks(*partition, SILENCE).await;
-                reading.silent_since =
-                    reported.is_ok_and(|(_, end)| end >= target).then(Instant::now);
-            }
-        }
-        if reached.iter().all(|(partition, reading)| reading.at >= targets[partition]) {
-            break;
-        }
-    }
-    Ok(reached.into_iter().map(|(p, reading)| (session.role.topic.key(p), reading.at)).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_end_that_a_new_leader_told_too_early_is_not_taken_for_the_end() {
-        let now = Instant::now();
-        let mut reading = Reading { is_ended: true, ..Reading::default() };
-        assert!(reading.is_doubtful(50, 60, now));
-        reading.silent_since = Some(now);
-        // What had not been shown yet comes after all.
-        assert!(reading.is_doubtful(58, 60, now + SILENCE));
-        assert_eq!(reading.at, 58);
-        // Markers: nothing comes.
-        reading.silent_since = Some(now);
-        assert!(!reading.is_doubtful(58, 60, now + SILENCE / 2));
-        assert_eq!(reading.at, 58);
-        assert!(!reading.is_doubtful(58, 60, now + SILENCE));
-        assert_eq!(reading.at, 60);
-    }
 }

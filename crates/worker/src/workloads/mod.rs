@@ -12,6 +12,7 @@ mod group;
 mod list_offsets;
 mod observers;
 mod queue;
+mod reading;
 mod share;
 pub(crate) mod stable_offsets;
 mod stream;

@@ -6,6 +6,7 @@ use super::Description;
 use crate::client::StartAt;
 use crate::generator::{OpStream, Planned};
 use crate::pacing::Pacer;
+use crate::plan::{WorkerPlan, Workload};
 use crate::session::{Session, SessionError, Shared};
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,12 +33,29 @@ pub(super) const DESCRIPTION: Description = Description {
     coverage_min: &[],
 };
 
+/// In a tiered topic one poll in this many restarts its consumer at the beginning, so that faults meet reads of remote segments.
+const START_OVER_ONE_IN: u32 = 60;
+
+/// Whether the topic is tiered, and its logs keep offset 0.
+fn starts_over(plan: &WorkerPlan) -> bool {
+    let expires = plan.topic.configs.keys().any(|name| name.starts_with("retention."));
+    plan.topic.is_tiered() && plan.workload == Workload::Queue && !expires
+}
+
 /// One thread: it follows its stream of operations until its time is over or `stop` is cancelled.
 pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), SessionError> {
     let mut stream = OpStream::new(&shared.plan, turn.thread);
     let mut session = Session::new(shared.clone(), turn.thread)?;
     while turn.is_due(&shared, stream.gap()).await {
-        act(&mut session, stream.next_op()).await?;
+        match stream.next_op() {
+            Planned::Poll if starts_over(&shared.plan) && stream.once_in(START_OVER_ONE_IN) => {
+                // A consumer of the same client would continue at its position.
+                let assigned = session.assigned.clone();
+                session.crash().await?;
+                session.assign_whole(&assigned).await?;
+            }
+            planned => act(&mut session, planned).await?,
+        }
     }
     shared.survivors.keep(session, stream);
     Ok(())

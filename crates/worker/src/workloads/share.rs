@@ -118,7 +118,7 @@ async fn configure(
     if !first.versions().contains_key(&SHARE_FETCH) {
         return Ok(None);
     }
-    first.set_for_group(group, RESET.0, RESET.1, deadline).await?;
+    first.set(SettingsOf::Group(group), RESET.0, RESET.1, deadline).await?;
     let (node, _) = first.group_coordinator(group, deadline).await?;
     let mut all = first.settings(SettingsOf::Broker(node), deadline).await?;
     for address in shared.bootstrap.split(',') {
@@ -224,10 +224,13 @@ pub(super) async fn drain(
     let (limits, plan) = (set_up(&shared).await?, &shared.plan);
     let mut member = Member::join(&shared, members(&shared) + plan.concurrency + 1).await?;
     let mut recovery = Recovery::default();
-    recovery.stalls.extend(recovery::with_control(&shared, member.drain(limits, stop)).await?);
+    recovery.stalls.extend(
+        recovery::with_control(&shared, recovery::Control::AtTheStart, member.drain(limits, stop))
+            .await?,
+    );
     member.consumer.close().await;
     if !stop.is_cancelled() {
-        recovery::record(&shared, recovery)?;
+        recovery::record(&shared, recovery, recovery::timeouts_ms(&shared.plan))?;
     }
     ask_state(&shared, limits).await
 }

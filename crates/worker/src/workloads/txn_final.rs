@@ -5,8 +5,9 @@
 //! no longer than the timeout of a transaction unless one hangs, and reads every partition from the beginning with
 //! `read_committed`, and once more with `read_uncommitted`. Last, it fetches the offsets of every group.
 
-use super::final_reads::{FinalPhase, Reads, beginnings, note, read_all};
+use super::final_reads::{FinalPhase, Reads, beginnings, note};
 use super::observers::Observer;
+use super::reading::read_all;
 use super::stream::Stream;
 use super::{stable_offsets, transactional};
 use crate::plan::TopicSettings;

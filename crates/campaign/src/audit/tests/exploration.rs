@@ -259,14 +259,8 @@ fn tables() -> [(&'static str, Vec<String>); 4] {
         )
     });
     let mut faults = BTreeMap::<_, Vec<_>>::new();
-    let maintenance = [Maintenance::Reassign, Maintenance::TransferLeadership].map(Action::from);
-    for action in FaultType::BREAKING
-        .iter()
-        .chain(FaultType::OF_STORES)
-        .copied()
-        .map(Action::from)
-        .chain(maintenance)
-    {
+    let maintenance = Maintenance::ALL.iter().copied().map(Action::from);
+    for action in FaultType::injectable().map(Action::from).chain(maintenance) {
         odds(action).inspect(|odds| {
             faults.entry((odds.on_percent, odds.weight)).or_default().push(action.as_str())
         });
@@ -277,7 +271,7 @@ fn tables() -> [(&'static str, Vec<String>); 4] {
         .map(|((on, weight), kinds)| format!("{} | {on} % | {weight}", code(kinds)));
     let settings = VARIABLES.iter().map(|one| {
         let of = match one.place {
-            Place::Broker => "brokers",
+            Place::Broker | Place::Cluster(_) => "brokers",
             Place::Topic => "topic",
             Place::Client => "clients",
             Place::Run(_) => "run",
@@ -287,6 +281,9 @@ fn tables() -> [(&'static str, Vec<String>); 4] {
             On::Known => "`kafka`, embedded",
             On::Kafka => "`kafka`",
             On::ConsumerProtocol => "with KIP-848",
+            On::Later => "`kafka`, in later rounds",
+            On::LaterWithConsumerProtocol => "`kafka` with KIP-848, in later rounds",
+            On::Tiered => "with remote storage, in later rounds",
         };
         let workloads = code(one.workloads.iter().map(|one| one.as_str()));
         format!("`{}` | {of} | {} | {workloads} | {on}", one.name, code(one.values.iter().copied()))

@@ -52,6 +52,7 @@ fn play(
                 took_ms: if at == open.start { turn.planned_ms + 3_000 } else { 0 },
                 operations: 1,
                 removed: 1,
+                remote_reads: 1,
                 faults: schedule.iter().map(|fault| fault.f.to_string()).collect(),
                 fault_ids: schedule
                     .iter()
@@ -83,6 +84,7 @@ fn lasting(minutes: u64) -> AuditPlan {
 }
 
 mod exploration;
+mod production;
 
 fn scorecard(audit: Audit) -> Scorecard {
     let campaign = Campaign {

@@ -69,19 +69,14 @@ pub async fn install(
     if installed(cache, version) {
         return Ok(libs);
     }
-    let maven = find_program(Path::new("mvn")).ok_or_else(|| {
-        io::Error::other(
-            "mvn is not installed, and Perjury needs it to fetch Apache Kafka's jars: `apt-get install maven`, or put the jars into the \
-             folder kafka/VERSION of the cache by hand",
-        )
-    })?;
+    maven_program()?;
     say(&format!(
         "fetching Apache Kafka {version} (about 45 jars, 45 MB) with Maven into {}, once",
         libs.display()
     ));
     // Fetched into a temporary folder and moved into place, so that a failed fetch leaves nothing behind.
     let draft = cache.join("kafka").join(format!(".{version}.{}", std::process::id()));
-    let outcome = fetch(&maven, version, &draft).await;
+    let outcome = fetch(version, &draft).await;
     let moved = match outcome {
         Ok(()) => std::fs::rename(draft.join("libs"), &libs)
             // Another run may have been faster; its jars are as good.
@@ -113,20 +108,34 @@ fn is_version(version: &str) -> bool {
         && version.chars().all(|c| c.is_ascii_alphanumeric() || c == '.' || c == '-')
 }
 
-fn unwritable(path: &Path) -> impl Fn(io::Error) -> io::Error {
+pub(super) fn unwritable(path: &Path) -> impl Fn(io::Error) -> io::Error {
     about(format!("cannot write {}", path.display()))
 }
 
-async fn fetch(maven: &Path, version: &str, draft: &Path) -> io::Result<()> {
+fn maven_program() -> io::Result<PathBuf> {
+    find_program(Path::new("mvn")).ok_or_else(|| {
+        io::Error::other(
+            "mvn is not installed, and Perjury needs it to fetch Apache Kafka's jars: `apt-get install maven`, or put the jars into the \
+             folder kafka/VERSION of the cache by hand",
+        )
+    })
+}
+
+async fn fetch(version: &str, draft: &Path) -> io::Result<()> {
     std::fs::create_dir_all(draft).map_err(unwritable(draft))?;
     let pom = draft.join("pom.xml");
     std::fs::write(&pom, project(version)).map_err(unwritable(&pom))?;
+    maven(version, draft, &["dependency:copy-dependencies", "-DincludeScope=runtime"]).await
+}
+
+/// Lets Maven copy jars of this version into the folder `libs` of `draft`.
+pub(super) async fn maven(version: &str, draft: &Path, goal: &[&str]) -> io::Result<()> {
     let failed = |text: String| {
         io::Error::other(format!("Maven did not fetch Apache Kafka {version}: {text}"))
     };
-    let run = Command::new(maven)
-        .args(["--quiet", "--batch-mode", "dependency:copy-dependencies"])
-        .arg("-DincludeScope=runtime")
+    let run = Command::new(maven_program()?)
+        .args(["--quiet", "--batch-mode"])
+        .args(goal)
         .arg(format!("-DoutputDirectory={}", draft.join("libs").display()))
         .current_dir(draft)
         .stdin(Stdio::null())

@@ -8,24 +8,29 @@ mod diagnostics;
 mod jars;
 mod properties;
 mod replicas;
+mod tiered;
 
 pub use archive::{lacks_archive, make_archive};
 pub use jars::{cache_dir, check_version, install, installed, java, libs_dir};
 pub use properties::presets;
+pub use tiered::{REMOTE_STORAGE, install_tiered_storage, is_tiered};
 
 use crate::diagnosis::{LikelyCause, Symptoms};
 use crate::doctor::{Finding, Severity};
 use crate::driver::DriverError;
 use crate::drivers::local::{NodeSpec, Place, PreparedNode};
+use crate::environment::folders;
+use crate::error::about;
 use crate::logs::{LineReader, LogFact};
 use crate::node::NodeId;
+use crate::placement::{KafkaStorage, NodeCapabilities};
 use crate::process::ProcessSpec;
 use archive::Archive;
 use async_trait::async_trait;
 use properties::Addresses;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::Command;
@@ -55,6 +60,8 @@ pub struct KafkaOptions {
     pub nodes: usize,
     /// Whether the nodes are only brokers, and one more process is the controller.
     pub separate_controller: bool,
+    /// How many log directories each broker has.
+    pub log_dirs: u32,
     /// Further lines of `server.properties`; they override the driver's.
     pub settings: BTreeMap<String, String>,
     /// The JVM's flags.
@@ -71,6 +78,8 @@ impl KafkaOptions {
         let jvm = [
             "-Xms64m",
             "-Xmx384m",
+            // It would follow the heap. Large records have used that up; Kafka's own scripts allow this much.
+            "-XX:MaxDirectMemorySize=1g",
             "-XX:+UseSerialGC",
             "-XX:TieredStopAtLevel=1",
             "-Xshare:auto",
@@ -83,6 +92,7 @@ impl KafkaOptions {
             java,
             nodes: 3,
             separate_controller: false,
+            log_dirs: 1,
             settings: BTreeMap::new(),
             jvm: jvm.map(str::to_owned).to_vec(),
             upgrade: None,
@@ -107,6 +117,31 @@ impl Kafka {
         format!("{}/*", self.options.libs.display())
     }
 
+    /// The settings of a node beyond those of every node. Those of the user win.
+    fn settings(
+        &self,
+        place: Place<'_>,
+        node: NodeId,
+        data: &Path,
+    ) -> Result<BTreeMap<String, String>, DriverError> {
+        let KafkaOptions { libs, nodes, log_dirs, settings, .. } = &self.options;
+        let mut all = BTreeMap::new();
+        if is_tiered(settings) {
+            let dir = place.node_dir(node)?;
+            folders::link_store(&dir, true).map_err(about("cannot make the remote storage"))?;
+            all = tiered::presets(libs, &dir, *nodes);
+        }
+        if *log_dirs > 1 {
+            let dirs =
+                folders::log_dirs(data, *log_dirs).into_iter().map(|dir| dir.display().to_string());
+            all.insert("log.dirs".into(), Vec::from_iter(dirs).join(","));
+            // A broker cannot outlive the directory of the cluster's metadata.
+            all.insert("metadata.log.dir".into(), data.join("metadata").display().to_string());
+        }
+        all.extend(settings.clone());
+        Ok(all)
+    }
+
     async fn prepare_node(
         &self,
         place: Place<'_>,
@@ -121,11 +156,14 @@ impl Kafka {
             cluster,
             self.controller(),
             &data_dir,
-            &self.options.settings,
+            &self.settings(place, node, &data_dir)?,
         );
         let file = place.write(node, "server.properties", &properties::text(&settings))?;
         let logs = place.write(node, "log4j2.properties", LOG_SETTINGS)?;
-        if !data_dir.join("meta.properties").exists() {
+        if !folders::log_dirs(&data_dir, self.options.log_dirs)
+            .iter()
+            .all(|dir| dir.join("meta.properties").exists())
+        {
             self.format(place, node, &file, archive).await?;
         }
         let mut args = self.options.jvm.clone();
@@ -150,7 +188,7 @@ impl Kafka {
         &self,
         place: Place<'_>,
         node: NodeId,
-        file: &std::path::Path,
+        file: &Path,
         archive: Option<&Archive>,
     ) -> Result<(), DriverError> {
         let run = Command::new(&self.options.java)
@@ -216,6 +254,14 @@ impl NodeSpec for Kafka {
 
     fn can_move_ports(&self) -> bool {
         true
+    }
+
+    fn abilities(&self) -> NodeCapabilities {
+        let storage = KafkaStorage {
+            is_tiered: is_tiered(&self.options.settings),
+            has_several_dirs: self.options.log_dirs > 1,
+        };
+        NodeCapabilities { kafka: Some(storage), ..NodeCapabilities::default() }
     }
 
     fn names_controller(&self) -> bool {

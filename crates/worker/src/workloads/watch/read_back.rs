@@ -2,7 +2,8 @@
 
 use super::THREADS;
 use crate::session::{Session, SessionError, Shared};
-use crate::workloads::final_reads::{FinalPhase, Reads, note, read_from};
+use crate::workloads::final_reads::{FinalPhase, Reads, note};
+use crate::workloads::reading::read_from;
 use perjury_history::note::FinalReads;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,0 +1,40 @@
+//! When an audit of Apache Kafka draws what clusters meet in production.
+
+use super::table::LATER_FAULTS;
+use super::{Audit, Turn, rounds};
+use perjury_run::{ClusterPlan, Promise};
+use perjury_worker::plan::{Action, FaultKind};
+
+impl Audit {
+    /// Whether it is of Apache Kafka, and each workload has had a turn. Until then its time goes into the promises that every cluster makes.
+    pub(super) fn is_in_later_rounds(&self) -> bool {
+        self.bases.iter().all(|base| base.cluster.driver == "kafka") && rounds::waiting(self) == 0
+    }
+
+    /// Those of [`LATER_FAULTS`] that this cluster can take now. What the user has asked for need not wait.
+    pub(super) fn later_faults(&self, cluster: &ClusterPlan) -> impl Iterator<Item = Action> {
+        let is_asked = |action: Action| {
+            let needs_storage = !ClusterPlan::new("kafka", 1).has_storage_for(action);
+            self.faults.is_some() || needs_storage
+        };
+        LATER_FAULTS.into_iter().filter(move |action| {
+            cluster.has_storage_for(*action)
+                && cluster.upgrade_to.is_none()
+                && (self.is_in_later_rounds() || is_asked(*action))
+                && !(*action == FaultKind::LoseIndexes && self.has_failed_to_rebuild(cluster))
+        })
+    }
+
+    /// Whether a broker has ended after it lost files, on a cluster with the same kinds of files. To repeat that would end every such
+    /// cluster after one round.
+    fn has_failed_to_rebuild(&self, cluster: &ClusterPlan) -> bool {
+        let had_remote_storage = |turn: &Turn| {
+            self.turns.iter().any(|other| other.round == turn.round && other.is_tiered)
+        };
+        self.outcomes().any(|(turn, outcome)| {
+            outcome.broken.contains_key(&Promise::StableBrokers)
+                && outcome.faults.iter().any(|kind| kind == FaultKind::LoseIndexes.as_str())
+                && had_remote_storage(turn) == cluster.is_tiered()
+        })
+    }
+}

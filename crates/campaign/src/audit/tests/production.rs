@@ -1,0 +1,80 @@
+//! What an audit of Apache Kafka adds once every workload has had a turn.
+
+use super::*;
+use crate::audit::table::{LATER_FAULTS, VARIABLES};
+
+const KAFKA: &str = "cluster = 'kafka'";
+
+fn is_plain(turn: &Turn) -> bool {
+    let is_later = |name: &String| VARIABLES.iter().any(|one| one.name == name && one.is_later());
+    !turn.drawn.keys().any(is_later)
+        && turn.strikes.iter().all(|(_, strike)| !LATER_FAULTS.contains(&strike.action))
+}
+
+#[test]
+fn first_turns_and_other_clusters_get_none_of_it() {
+    for seed in 0..5 {
+        let (audit, plans) =
+            play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), |_, _| ());
+        assert!(audit.turns[..9].iter().all(is_plain), "seed {seed}");
+        assert!(audit.turns.iter().any(|turn| turn.is_tiered), "seed {seed}");
+        for plan in plans {
+            assert_eq!(plan.validate(), Ok(()), "seed {seed}");
+            let later = plan.worker.schedule.iter().filter(|one| LATER_FAULTS.contains(&one.f));
+            assert!(later.clone().all(|one| plan.cluster.has_storage_for(one.f)), "seed {seed}");
+            let has_limit = plan.cluster.settings.expose().contains_key("message.max.bytes");
+            assert_eq!(has_limit, plan.worker.topic.configs.contains_key("max.message.bytes"));
+        }
+        let (embedded, _) = play(begun_as(&lasting(10), "", seed).unwrap(), &survey(), |_, _| ());
+        assert!(embedded.turns.iter().all(is_plain), "seed {seed}");
+        assert!(scorecard(embedded).rows.iter().all(|row| row.promise != Promise::TieredStorage));
+    }
+}
+
+#[test]
+fn tiered_storage_is_kept_only_after_a_remote_read_and_an_outage_of_the_store() {
+    let standing_after = |show: fn(Workload, &mut Outcome)| {
+        let (audit, _) = played(&format!("{KAFKA}\ntiered_storage = true"), 1, &survey(), show);
+        standing(&scorecard(audit), Promise::TieredStorage)
+    };
+    assert_eq!(standing_after(|_, outcome| outcome.remote_reads = 0), Standing::NotTested);
+    let spared = standing_after(|_, outcome| {
+        outcome.faults.retain(|kind| kind != "store-outage");
+        outcome.fault_ids.clear();
+    });
+    assert_eq!(spared, Standing::NotTested);
+    assert_eq!(standing_after(|_, _| ()), Standing::Kept);
+}
+
+#[test]
+fn nothing_is_drawn_that_contradicts_these_options() {
+    for given in [
+        "varied_records = true",
+        "workload = 'group'\nmixed_protocols = true",
+        "workload = 'group'\nmember_size = 9",
+    ] {
+        let begun = begun_as(&lasting(20), &format!("{KAFKA}\n{given}"), 1).unwrap();
+        let (_, plans) = play(begun, &survey(), |_, _| ());
+        assert_eq!(plans.iter().try_for_each(RunPlan::validate), Ok(()), "{given}");
+    }
+}
+
+#[test]
+fn files_whose_loss_has_ended_a_broker_are_not_lost_again() {
+    let settings = format!(
+        "{KAFKA}\nworkload = 'queue'\nnemesis = ['lose-indexes', 'kill']\ntiered_storage = true"
+    );
+    let rounds_with_it = |show: fn(Workload, &mut Outcome)| {
+        let (_, plans) = play(begun_as(&lasting(20), &settings, 1).unwrap(), &survey(), show);
+        plans
+            .iter()
+            .filter(|plan| plan.worker.fault_kinds().contains(&FaultType::LoseIndexes))
+            .count()
+    };
+    assert!(rounds_with_it(|_, _| ()) > 2);
+    let crashing = rounds_with_it(|_, outcome| {
+        let has_lost = outcome.faults.iter().any(|kind| kind == "lose-indexes");
+        outcome.broken.extend(has_lost.then(|| (Promise::StableBrokers, finding("broker-crash"))));
+    });
+    assert_eq!(crashing, 1);
+}
