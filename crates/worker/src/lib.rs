@@ -37,6 +37,7 @@ pub mod trace;
 mod traffic;
 pub mod transaction_ops;
 pub mod transactions;
+mod validation;
 mod varied;
 pub mod witness;
 pub mod workloads;

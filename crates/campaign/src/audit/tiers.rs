@@ -33,3 +33,29 @@ pub(super) fn is_broken_by(breach: &Breach, report: &Report, remote: &RemoteOffs
         one.key.as_deref().zip(one.offset).is_some_and(|(key, offset)| remote.has(key, offset))
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::audit::outcome::breaches;
+    use crate::audit::tests::recording;
+    use perjury_worker::plan::Workload;
+
+    /// The anomaly of a recording's finding, whether that breaks the promise, and the remote offsets that were read.
+    fn judged(name: &str) -> (String, bool, u64) {
+        let text = String::from_iter(recording(name).iter().map(|row| format!("{row}\n")));
+        let history = perjury_history::formats::read_any(text.as_bytes(), "h.jsonl", None).unwrap();
+        let report = perjury_run::CheckConfig::default().check(&history);
+        let remote = RemoteOffsets::of(&history).unwrap();
+        let (breach, _) = breaches("a/1", &report, Workload::Queue, 0).remove(0);
+        let is_broken = is_broken_by(&breach, &report, &remote);
+        (breach.anomaly, is_broken, reads(&history, &remote))
+    }
+
+    /// The first is of Kafka 3.6.0, into whose cache a torn index was put while it ran (KAFKA-15511).
+    #[test]
+    fn only_a_finding_about_a_remote_record_breaks_the_promise_and_only_passed_offsets_were_read() {
+        assert_eq!(judged("unreadable-remote-segment"), ("unreadable-log".into(), true, 0));
+        assert_eq!(judged("torn-index-cache"), ("broker-crash".into(), false, 4_454));
+    }
+}
