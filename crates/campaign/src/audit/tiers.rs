@@ -55,7 +55,10 @@ mod tests {
     /// The first is of Kafka 3.6.0, into whose cache a torn index was put while it ran (KAFKA-15511).
     #[test]
     fn only_a_finding_about_a_remote_record_breaks_the_promise_and_only_passed_offsets_were_read() {
-        assert_eq!(judged("unreadable-remote-segment"), ("unreadable-log".into(), true, 0));
-        assert_eq!(judged("torn-index-cache"), ("broker-crash".into(), false, 4_454));
+        assert_eq!(
+            judged("unexplained/unreadable-remote-segment"),
+            ("unreadable-log".into(), true, 0)
+        );
+        assert_eq!(judged("unexplained/torn-index-cache"), ("broker-crash".into(), false, 4_454));
     }
 }

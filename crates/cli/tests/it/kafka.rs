@@ -224,7 +224,7 @@ fn bugs_in_one_run_keep_their_own_causes() {
 /// Recorded on 4.4.0, which does not start with a torn file in its cache of remote indexes.
 #[test]
 fn a_crash_names_the_last_error_of_its_broker_and_lost_indexes_do_not_excuse_it() {
-    let report = recorded("torn-index-cache");
+    let report = recorded("unexplained/torn-index-cache");
     let crash = &report["anomalies"]["broker-crash"];
     assert_eq!((&crash["judgement"], &crash["count"]), (&"violation".into(), &1.into()));
     let sentence = crash["examples"][0]["sentence"].as_str().unwrap();
