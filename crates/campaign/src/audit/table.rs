@@ -252,6 +252,8 @@ const OFFSETS_CODEC: &str = "offsets.topic.compression.codec";
 pub(super) const BATCH_LIMIT: &str = "message.max.bytes";
 pub(super) const REMOTE_STORAGE: &str = "remote.log.storage.system.enable";
 const CODECS: Words = &["gzip", "snappy", "lz4", "zstd"];
+/// Those whose topics are not compacted, except `share`.
+const UNCOMPACTED: &[Workload] = &[Queue, ListOffsets, Admin, Txn, ExactlyOnce, Group, Fencing];
 const TRANSACTIONAL: &[Workload] = &[Txn, ExactlyOnce, Fencing];
 
 pub(super) static VARIABLES: &[Variable] = &[
@@ -338,30 +340,14 @@ pub(super) static VARIABLES: &[Variable] = &[
             ("producer.id.expiration.check.interval.ms", "1000"),
             ("transaction.remove.expired.transaction.cleanup.interval.ms", "1000"),
         ]),
-    run("tiered_storage", &["true"], tier).on(On::Tiered).quarters(3).of(&[
-        Queue,
-        ListOffsets,
-        Admin,
-        Txn,
-        ExactlyOnce,
-        Group,
-        Fencing,
-    ]),
+    run("tiered_storage", &["true"], tier).on(On::Tiered).quarters(3).of(UNCOMPACTED),
     topic("retention.ms", &["20000"]).on(On::Tiered).of(&[Queue]).also(&[
         "log.retention.ms",
         "log.retention.minutes",
         "log.retention.hours",
         "retention.bytes",
     ]),
-    run("varied_records", &["true"], vary_records).on(On::Later).of(&[
-        Queue,
-        ListOffsets,
-        Admin,
-        Txn,
-        ExactlyOnce,
-        Group,
-        Fencing,
-    ]),
+    run("varied_records", &["true"], vary_records).on(On::Later).of(UNCOMPACTED),
     // A group can then reach the limit of a batch. Without compression it could not be stored at all.
     broker(BATCH_LIMIT, &["20000"]).on(On::Later).quarters(2).with(&[(OFFSETS_CODEC, "1")]),
     run("member_size", &["8000", "30000"], set_member_size).on(On::Later).quarters(3).of(&[Group]),
