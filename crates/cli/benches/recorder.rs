@@ -123,6 +123,7 @@ async fn shared(
         burst,
         key_dist: None,
         transactions: false,
+        destructive_admin: false,
         transaction_mix: perjury_worker::plan::TransactionMix::default(),
         time_limit_ms: 60_000,
         recovery_limit_ms: 10_000,

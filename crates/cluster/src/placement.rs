@@ -46,15 +46,18 @@ impl NodeCapabilities {
     /// The reason why not, and what to do.
     pub fn allow(self, fault: FaultKind) -> Result<(), String> {
         let storage = self.kafka.unwrap_or_default();
+        let is_of_tiers = matches!(fault, FaultKind::StoreOutage | FaultKind::StoreShortRead);
+        let is_of_files =
+            FaultKind::OF_KAFKA.contains(&fault) || fault == FaultKind::StoreShortRead;
         let why = match fault.domain() {
-            _ if FaultKind::OF_KAFKA.contains(&fault) && self.kafka.is_none() => {
+            _ if is_of_files && self.kafka.is_none() => {
                 "Perjury knows only Apache Kafka's files: give --cluster kafka"
             }
             _ if fault == FaultKind::LogDirFailure && !storage.has_several_dirs => {
                 "a broker ends with its only log directory: give --log-dirs 2"
             }
-            _ if fault == FaultKind::StoreOutage && storage.is_tiered => return Ok(()),
-            _ if fault == FaultKind::StoreOutage && self.kafka.is_some() => {
+            _ if is_of_tiers && storage.is_tiered => return Ok(()),
+            _ if is_of_tiers && self.kafka.is_some() => {
                 "it has no remote storage: give --tiered-storage"
             }
             _ if fault.is_of_store() && self.has_store => return Ok(()),

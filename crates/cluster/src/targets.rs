@@ -56,7 +56,9 @@ impl Target {
     #[must_use]
     pub fn of(self, fault: FaultKind) -> Target {
         match fault {
-            FaultKind::KillAll | FaultKind::RollingRestart => Target::All,
+            FaultKind::KillAll | FaultKind::RollingRestart | FaultKind::StoreShortRead => {
+                Target::All
+            }
             FaultKind::IsolateLeader => Target::Leader,
             _ => self,
         }

@@ -104,6 +104,8 @@ pub enum FaultType {
     LoseIndexes,
     /// One of a broker's log directories vanishes. It returns with a restart when the fault ends.
     LogDirFailure,
+    /// The remote storage returns the offset and time indexes of its segments without their last byte, to every broker.
+    StoreShortRead,
 }
 
 /// The mechanism that a fault needs.
@@ -161,7 +163,7 @@ impl FaultType {
     ];
 
     /// The kinds that only brokers with an external store can meet.
-    pub const OF_STORES: &[Self] = &[Self::StoreOutage, Self::StoreStall];
+    pub const OF_STORES: &[Self] = &[Self::StoreOutage, Self::StoreStall, Self::StoreShortRead];
 
     /// The kinds that need to know Apache Kafka's files.
     pub const OF_KAFKA: &[Self] = &[Self::LoseIndexes, Self::LogDirFailure];
@@ -258,6 +260,7 @@ impl FaultType {
             | Self::RollingRestart
             | Self::StoreOutage
             | Self::StoreStall
+            | Self::StoreShortRead
             | Self::LoseIndexes
             | Self::LogDirFailure
             | Self::IsolateLeader => false,
@@ -294,6 +297,7 @@ impl FaultType {
             | Self::Bandwidth
             | Self::StoreOutage
             | Self::StoreStall
+            | Self::StoreShortRead
             | Self::IsolateLeader => FaultDomain::Network,
             Self::Delay
             | Self::Reorder
@@ -354,6 +358,7 @@ impl FaultType {
             Self::ClockSkew => "clock-skew",
             Self::StoreOutage => "store-outage",
             Self::StoreStall => "store-stall",
+            Self::StoreShortRead => "store-short-read",
             Self::LoseIndexes => "lose-indexes",
             Self::LogDirFailure => "log-dir-failure",
             Self::Noop => "noop",

@@ -7,6 +7,9 @@ use std::collections::BTreeMap;
 /// The function of the row. Its process is the cluster.
 pub const FUNCTION: &str = "recovery";
 
+/// How often the control must have read during a stall, to show that the cluster worked. It tries about twice a second.
+pub const CONTROL_READS_MIN: u64 = 10;
+
 /// What the tested clients and the replicas did once all faults were healed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -128,6 +128,7 @@ fn settings_of(plan: &RunPlan) -> Settings {
         varied_records: Some(client.varied_records),
         mixed_protocols: Some(client.mixed_protocols),
         member_size: client.member_size,
+        destructive_admin: Some(worker.destructive_admin),
         budget: Some(plan.budgets.iter().map(budget).collect()),
         partitions: topic.sets(Inherited::Partitions).then_some(topic.partitions),
         like_topic: topic.like.clone(),

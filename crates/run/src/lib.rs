@@ -73,7 +73,7 @@ pub use page_cache::paged::{Paged, PagedError};
 pub use page_cache::windows::{windows, windows_so_far};
 pub use perjury_app::{AppPlan, Point};
 pub use perjury_cluster::Placement;
-pub use perjury_cluster::drivers::kafka::DEFAULT_VERSION as KAFKA_VERSION;
+pub use perjury_cluster::drivers::kafka::{DEFAULT_VERSION as KAFKA_VERSION, REMOTE_STORAGE};
 pub use perjury_worker::workloads::{Description as WorkloadDescription, Workload};
 pub use permissions::{acl_commands, denials};
 pub use plan::{ClusterPlan, DRIVERS, RunPlan, Scenario};

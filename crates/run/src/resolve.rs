@@ -155,6 +155,7 @@ impl Settings {
             burst: self.burst.unwrap_or(burst()),
             key_dist: self.key_dist,
             transactions: self.transactions == Some(true),
+            destructive_admin: self.destructive_admin == Some(true),
             transaction_mix: self.transaction_mix()?,
             time_limit_ms: Span(time_limit).millis(),
             recovery_limit_ms: millis(self.recovery_time_limit, timing.recovery),
@@ -227,6 +228,12 @@ impl Settings {
                 .expose_mut()
                 .entry(REMOTE_STORAGE.into())
                 .or_insert_with(|| "true".into());
+        }
+        if driver == "kafka" && self.destructive_admin == Some(true) {
+            // By default a broker applies retention only every five minutes.
+            let interval =
+                plan.settings.expose_mut().entry("log.retention.check.interval.ms".into());
+            interval.or_insert_with(|| "500".into());
         }
         for (name, value) in SHARE_TIMERS
             .into_iter()

@@ -244,6 +244,9 @@ pub struct Settings {
     /// Pad what the coordinator stores about each member of the workload group, so that a few members weigh as much as hundreds.
     #[arg(long, value_name = "BYTES", help_heading = CLIENTS)]
     pub member_size: Option<u16>,
+    /// Let the workload admin also delete records up to the end of a log, shorten retention, reset a group's offsets and delete the group.
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLIENTS)]
+    pub destructive_admin: Option<bool>,
     /// Time that the cluster must not exceed, such as gap_ms=5000. Repeatable; exceeding it is a violation.
     ///
     /// Names: gap_ms (no write is acknowledged), election_ms, recovery_ms, stuck_ms (one operation takes this long),

@@ -97,6 +97,7 @@ mod tests {
                 "cluster = 'kafka'\ntiered_storage = true\nworkload = 'compacted'",
                 "compacted topics",
             ),
+            ("destructive_admin = true", "only with --workload admin"),
             ("varied_records = true\nworkload = 'compacted'", "need their keys"),
             ("varied_records = true\nclient = 'java'", "only with librdkafka"),
         ] {

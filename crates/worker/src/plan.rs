@@ -203,6 +203,9 @@ pub struct WorkerPlan {
     /// Whether some clients of the workload `compacted` write in transactions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub transactions: bool,
+    /// Whether the workload `admin` also empties partitions, shortens retention, and resets and deletes groups.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub destructive_admin: bool,
     /// How long transactions are, and how they end.
     #[serde(default, skip_serializing_if = "TransactionMix::is_default")]
     pub transaction_mix: TransactionMix,
@@ -401,6 +404,7 @@ pub(crate) mod tests {
             burst: burst(),
             key_dist: None,
             transactions: false,
+            destructive_admin: false,
             transaction_mix: TransactionMix::default(),
             time_limit_ms: 30_000,
             recovery_limit_ms: 10_000,

@@ -62,12 +62,6 @@ impl WorkerPlan {
                  --workload",
             ),
             (
-                // rdkafka's admin client never asks for a token.
-                self.workload == Workload::Admin
-                    && crate::properties::uses_tokens(self.client.properties.expose()),
-                "the workload admin does not support OAUTHBEARER: choose another --workload, or another sasl.mechanism",
-            ),
-            (
                 !(6_000..=900_000).contains(&self.transaction_timeout_ms),
                 "transaction_timeout_ms must be between 6000 (a request may take 5 s) and 900000 (the most that brokers allow)",
             ),
@@ -76,11 +70,27 @@ impl WorkerPlan {
             .iter()
             .chain(&self.checks_of_records())
             .chain(&self.checks_of_members())
+            .chain(&self.checks_of_admin())
             .find(|(bad, _)| *bad)
         {
             Some((_, message)) => Err((*message).into()),
             None => schedule::validate(self),
         }
+    }
+
+    fn checks_of_admin(&self) -> [(bool, &'static str); 2] {
+        let is_admin = self.workload == Workload::Admin;
+        [
+            (
+                // rdkafka's admin client never asks for a token.
+                is_admin && crate::properties::uses_tokens(self.client.properties.expose()),
+                "the workload admin does not support OAUTHBEARER: choose another --workload, or another sasl.mechanism",
+            ),
+            (
+                self.destructive_admin && !is_admin,
+                "--destructive-admin works only with --workload admin",
+            ),
+        ]
     }
 
     fn checks_of_members(&self) -> [(bool, &'static str); 4] {

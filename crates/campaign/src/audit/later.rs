@@ -1,14 +1,37 @@
 //! When an audit of Apache Kafka draws what clusters meet in production.
 
+use super::settings::{DEFAULT, Values, has_failed};
 use super::table::LATER_FAULTS;
-use super::{Audit, Turn, rounds};
-use perjury_run::{ClusterPlan, Promise};
+use super::{Audit, Turn, rounds, tiers};
+use perjury_run::{ClusterPlan, Promise, REMOTE_STORAGE};
 use perjury_worker::plan::{Action, FaultKind};
 
 impl Audit {
+    /// Whether it is of the Apache Kafka that Perjury starts.
+    pub(super) fn starts_kafka(&self) -> bool {
+        self.bases.iter().all(|base| base.cluster.driver == "kafka")
+    }
+
     /// Whether it is of Apache Kafka, and each workload has had a turn. Until then its time goes into the promises that every cluster makes.
     pub(super) fn is_in_later_rounds(&self) -> bool {
-        self.bases.iter().all(|base| base.cluster.driver == "kafka") && rounds::waiting(self) == 0
+        self.starts_kafka() && rounds::waiting(self) == 0
+    }
+
+    /// What is not left to the draw in the storage of a new cluster.
+    pub(super) fn storage_of_new_cluster(&self, loses_power: bool) -> Values {
+        let is_first = !self.turns.iter().any(|turn| turn.drawn.contains_key(REMOTE_STORAGE));
+        let is_needed = tiers::owes_short_reads(self) && !has_failed(self, REMOTE_STORAGE, "true");
+        let wanted: &[(&str, &str)] = match () {
+            // It would cut the log that says what is stored remotely.
+            () if loses_power => &[(REMOTE_STORAGE, DEFAULT)],
+            // Kafka's first releases with remote storage refuse several log directories, and then neither would be drawn again.
+            () if is_first && !self.is_given("tiered_storage") => {
+                &[(REMOTE_STORAGE, "true"), ("log_dirs", DEFAULT)]
+            }
+            () if is_needed => &[(REMOTE_STORAGE, "true")],
+            () => &[],
+        };
+        wanted.iter().map(|&(name, value)| (name.into(), value.into())).collect()
     }
 
     /// Those of [`LATER_FAULTS`] that this cluster can take now. What the user has asked for need not wait.
@@ -22,6 +45,8 @@ impl Audit {
                 && cluster.upgrade_to.is_none()
                 && (self.is_in_later_rounds() || is_asked(*action))
                 && !(*action == FaultKind::LoseIndexes && self.has_failed_to_rebuild(cluster))
+                && !(*action == FaultKind::StoreShortRead
+                    && self.is_settled(Promise::TieredStorage))
         })
     }
 

@@ -4,7 +4,7 @@ use super::schedule::{Strikes, warm_up_and_least_ms};
 use super::settings::{self, Values};
 use super::strike::Pace;
 use super::swarm::{Swarm, switch_on};
-use super::table::{REMOTE_STORAGE, WORKLOADS, odds};
+use super::table::{WORKLOADS, odds};
 use super::threats::{Threat, tolerates_power_loss};
 use super::{Audit, Turn};
 use perjury_history::{FaultDomain, Maintenance};
@@ -324,10 +324,7 @@ fn new_cluster(
         plan.cluster.settings.expose_mut().extend(other.cluster.settings.expose().clone());
     }
     plan.cluster.separate_controller |= loses_power && !audit.is_given("separate_controller");
-    // The first cluster that may have remote storage gets it, unless a power loss would cut the log that says what is stored there.
-    let is_first = !audit.turns.iter().any(|turn| turn.drawn.contains_key(REMOTE_STORAGE));
-    let tiers = if loses_power { Some(settings::DEFAULT) } else { is_first.then_some("true") };
-    let wanted = Values::from_iter(tiers.map(|value| (REMOTE_STORAGE.into(), value.into())));
+    let wanted = audit.storage_of_new_cluster(loses_power);
     let drawn = settings::draw(audit, &mut plan, true, &wanted, rng);
     (plan.cluster, drawn)
 }

@@ -1,10 +1,10 @@
 //! The faults of a round: first those without which a promise would stay untested, then written and drawn ones in turn.
 
-use super::Turn;
 use super::settings::Values;
 use super::strike::{ENDING_MS, Pace, State, Strike};
 use super::swarm::Swarm;
 use super::threats::Threat;
+use super::tiers;
 use super::written::{WRITTEN, Written};
 use perjury_history::Maintenance;
 use perjury_run::RunPlan;
@@ -84,14 +84,7 @@ impl Strikes {
                 }
             }
         }
-        // Which topics are tiered is drawn later, so this threat belongs to the cluster and not to a workload.
-        let has_come = |(turn, one): (&Turn, _)| turn.is_tiered && Threat::StoreOutage.came_in(one);
-        if swarm.audit.bases.iter().all(|base| base.cluster.driver == "kafka")
-            && !swarm.audit.outcomes().any(has_come)
-        {
-            let outage = Threat::StoreOutage.strike().filter(|strike| swarm.allows(*strike));
-            all.of_brokers.extend(outage.map(|strike| (0, strike)));
-        }
+        all.of_brokers.extend(tiers::outage(swarm).map(|strike| (0, strike)));
         // The others are about failovers, and should meet brokers that have been running for a while.
         all.of_brokers.sort_by_key(|(_, strike)| strike.kills_all());
         let is_due = |one: &&Written| {
@@ -124,7 +117,18 @@ impl Strikes {
         // The schedule stands still while the cluster recovers, and a fault whose event does not come takes less than its time.
         while all.cost() < length_ms * 3 / 2 && all.draw(swarm, rng).is_some() {}
         all.ensure_kill(swarm);
+        all.add_short_reads(swarm);
         all
+    }
+
+    /// A restart or an election hides what a short read has left in a broker. So one follows every other fault, and the round may end on it.
+    fn add_short_reads(&mut self, swarm: &Swarm<'_>) {
+        let reader = self.parts.iter().position(|part| part.workload == tiers::READER);
+        let Some((at, strike)) = reader.zip(tiers::short_read(swarm)) else { return };
+        self.of_brokers = self.of_brokers.iter().flat_map(|other| [*other, (at, strike)]).collect();
+        self.parts[at]
+            .wanted
+            .extend(tiers::OF_READER.map(|(name, value)| (name.into(), value.into())));
     }
 
     fn add(&mut self, at: usize, strike: Strike) {

@@ -70,10 +70,8 @@ impl Search {
             rounds.iter().filter(|(_, after)| *after == 0).count() as u64
         };
         let loses_power = audit.bases.iter().any(super::threats::tolerates_power_loss);
-        let is_kafka = audit
-            .bases
-            .iter()
-            .all(|base| base.cluster.driver == "kafka" && base.cluster.upgrade_to.is_none());
+        let is_kafka = audit.starts_kafka()
+            && audit.bases.iter().all(|base| base.cluster.upgrade_to.is_none());
         let later = LATER_FAULTS.iter().filter(|_| is_kafka);
         let faults = survey.possible.iter().chain(later).filter(|one| {
             odds(**one).is_some()

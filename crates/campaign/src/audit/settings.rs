@@ -15,6 +15,10 @@ pub(super) type Values = BTreeMap<String, String>;
 /// The value with which a written schedule keeps a variable from being drawn.
 pub(super) const DEFAULT: &str = "default";
 
+/// How many conclusive runs are sure to have a setting of the later rounds. One of brokers lasts until most workloads have met it.
+const SURE_RUNS: usize = 2;
+const SURE_RUNS_OF_BROKERS: usize = 9;
+
 /// With a single run's eager values, the idle fetches of three workloads take most of two cores, and their reconnections much of what a
 /// JVM needs to start.
 const PATIENT_FETCHES: &[(&str, &str)] = &[("fetch.wait.max.ms", "250")];
@@ -28,6 +32,16 @@ impl Variable {
 
     pub(super) fn is_later(&self) -> bool {
         matches!(self.on, On::Later | On::Tiered | On::LaterWithConsumerProtocol)
+    }
+
+    /// Whether it leaves its default without a draw. Half an hour has about a dozen later rounds, which is too few to leave to chance that
+    /// their settings ever meet.
+    fn is_owed(&self, audit: &Audit) -> bool {
+        let runs = audit
+            .outcomes()
+            .filter(|(turn, one)| turn.drawn.contains_key(self.name) && one.inconclusive.is_none());
+        self.is_later()
+            && runs.count() < if self.is_of_brokers() { SURE_RUNS_OF_BROKERS } else { SURE_RUNS }
     }
 
     /// Whether an audit may draw it for this plan.
@@ -102,6 +116,7 @@ pub(super) fn draw(
         // Both numbers are always drawn, so that a setting of the user's changes no other.
         let (is_due, own) =
             (rng.random_ratio(variable.quarters, 4), variable.values.choose(rng).copied());
+        let is_due = is_due || variable.is_owed(audit);
         let own = own.filter(|value| is_due && !has_failed(audit, variable.name, value));
         let value = wanted.get(variable.name).map(String::as_str).or(own);
         if let Some(value) =
@@ -115,7 +130,7 @@ pub(super) fn draw(
 }
 
 /// Whether no run with this value has been conclusive, although there was one: the cluster or this machine may not support it.
-fn has_failed(audit: &Audit, name: &str, value: &str) -> bool {
+pub(super) fn has_failed(audit: &Audit, name: &str, value: &str) -> bool {
     let has_it = |drawn: &Values| drawn.get(name).is_some_and(|own| own == value);
     let runs = Vec::from_iter(
         audit.outcomes().filter(|(turn, _)| has_it(&turn.drawn)).map(|(_, one)| one),

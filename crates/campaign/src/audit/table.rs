@@ -4,7 +4,7 @@
 
 use super::strike::Api;
 use perjury_history::{FaultDomain, Maintenance};
-use perjury_run::{Clusters, RunPlan, Settings};
+use perjury_run::{Clusters, REMOTE_STORAGE, RunPlan, Settings};
 use perjury_worker::plan::Workload::{
     self, Admin, Compacted, ExactlyOnce, Fencing, Group, ListOffsets, Queue, Share, Txn,
 };
@@ -65,8 +65,9 @@ pub(super) fn odds(action: Action) -> Option<Odds> {
 
 /// What a cluster meets in production and not in its first minutes. Only the Apache Kafka that Perjury starts gets these, and only in
 /// [later rounds](super::Audit::is_in_later_rounds).
-pub(super) const LATER_FAULTS: [Action; 6] = [
+pub(super) const LATER_FAULTS: [Action; 7] = [
     Action::Fault(FaultKind::StoreOutage),
+    Action::Fault(FaultKind::StoreShortRead),
     Action::Fault(FaultKind::LoseIndexes),
     Action::Fault(FaultKind::LogDirFailure),
     Action::Maintenance(Maintenance::MoveLogDir),
@@ -232,6 +233,11 @@ fn vary_records(plan: &mut RunPlan, _: &str) -> Option<()> {
     plan.worker.client.library.is_none().then(|| plan.worker.client.varied_records = true)
 }
 
+/// A cluster with a separate controller may lose power, which cuts the log of its group coordinator too.
+fn administer(plan: &mut RunPlan, _: &str) -> Option<()> {
+    (!plan.cluster.separate_controller).then(|| plan.worker.destructive_admin = true)
+}
+
 fn set_member_size(plan: &mut RunPlan, bytes: &str) -> Option<()> {
     let (client, of_brokers) = (&mut plan.worker.client, plan.cluster.settings.expose());
     let is_compressed = of_brokers.get(OFFSETS_CODEC).is_some_and(|codec| codec != "0");
@@ -250,7 +256,6 @@ fn mix_protocols(plan: &mut RunPlan, _: &str) -> Option<()> {
 
 const OFFSETS_CODEC: &str = "offsets.topic.compression.codec";
 pub(super) const BATCH_LIMIT: &str = "message.max.bytes";
-pub(super) const REMOTE_STORAGE: &str = "remote.log.storage.system.enable";
 const CODECS: Words = &["gzip", "snappy", "lz4", "zstd"];
 /// Those whose topics are not compacted, except `share`.
 const UNCOMPACTED: &[Workload] = &[Queue, ListOffsets, Admin, Txn, ExactlyOnce, Group, Fencing];
@@ -326,10 +331,10 @@ pub(super) static VARIABLES: &[Variable] = &[
     broker(REMOTE_STORAGE, &["true"]).on(On::Later).quarters(2),
     variable("log_dirs", Place::Cluster(set_log_dirs), On::Later, &["2"]),
     // The internal topics have no setting of their own for this, so they roll and are compacted.
-    broker("log.roll.ms", &["2000"])
-        .on(On::Later)
-        .also(&["log.roll.hours"])
-        .with(&[("log.cleaner.min.cleanable.ratio", "0.01")]),
+    broker("log.roll.ms", &["2000"]).on(On::Later).also(&["log.roll.hours"]).with(&[
+        ("log.cleaner.min.cleanable.ratio", "0.01"),
+        ("log.retention.check.interval.ms", "500"),
+    ]),
     broker(OFFSETS_CODEC, &["1", "2", "3", "4"]).on(On::Later),
     // No client is idle for so long within a round, so only the ids of earlier rounds expire.
     broker("transactional.id.expiration.ms", &["90000"])
@@ -348,8 +353,9 @@ pub(super) static VARIABLES: &[Variable] = &[
         "retention.bytes",
     ]),
     run("varied_records", &["true"], vary_records).on(On::Later).of(UNCOMPACTED),
+    run("destructive_admin", &["true"], administer).on(On::Later).quarters(3).of(&[Admin]),
     // A group can then reach the limit of a batch. Without compression it could not be stored at all.
-    broker(BATCH_LIMIT, &["20000"]).on(On::Later).quarters(2).with(&[(OFFSETS_CODEC, "1")]),
+    broker(BATCH_LIMIT, &["20000"]).on(On::Later).quarters(3).with(&[(OFFSETS_CODEC, "1")]),
     run("member_size", &["8000", "30000"], set_member_size).on(On::Later).quarters(3).of(&[Group]),
     run("mixed_protocols", &["true"], mix_protocols)
         .on(On::LaterWithConsumerProtocol)

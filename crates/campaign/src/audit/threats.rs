@@ -15,6 +15,7 @@ pub(super) fn tolerates_power_loss(plan: &RunPlan) -> bool {
     cluster.fsync_before_ack() == Some(false)
         && cluster.upgrade_to.is_none()
         && !cluster.is_tiered()
+        && !plan.worker.destructive_admin
         && plan.worker.client.acks == Acks::All
         && topic.min_insync_replicas > 1
         && !topic.unclean_leader_election
@@ -40,8 +41,7 @@ fn claims_to_flush(audit: &Audit) -> bool {
 }
 
 fn can_cut_off_store(audit: &Audit) -> bool {
-    audit.wants(FaultKind::StoreOutage.into())
-        && audit.bases.iter().all(|base| base.cluster.driver == "kafka")
+    audit.wants(FaultKind::StoreOutage.into()) && audit.starts_kafka()
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

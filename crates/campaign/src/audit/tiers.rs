@@ -1,10 +1,53 @@
-//! What a run has shown about tiered storage.
+//! The faults of remote storage that an audit is sure to try, and what a run has shown about tiered storage.
 
 use super::breach::Breach;
+use super::settings::DEFAULT;
+use super::strike::Strike;
+use super::swarm::Swarm;
+use super::threats::Threat;
+use super::{Audit, Turn};
 use perjury_checker::Report;
 use perjury_history::note::{FinalReads, RunNote};
 use perjury_history::tiers::RemoteOffsets;
 use perjury_history::{History, Note};
+use perjury_run::{Promise, RunPlan};
+use perjury_worker::plan::{FaultKind, Target, Workload};
+
+/// The workload whose consumers read remote segments while faults come, and the settings with which they do.
+pub(super) const READER: Workload = Workload::Queue;
+pub(super) const OF_READER: [(&str, &str); 2] =
+    [("tiered_storage", "true"), ("retention.ms", DEFAULT)];
+/// How many of its turns are sure to have short reads.
+const SHORT_READ_TURNS: usize = 3;
+
+/// An outage of the store, until a tiered topic has met one. Which topics are tiered is drawn later, so no workload owns this threat.
+pub(super) fn outage(swarm: &Swarm<'_>) -> Option<Strike> {
+    let has_come = |(turn, one): (&Turn, _)| turn.is_tiered && Threat::StoreOutage.came_in(one);
+    let is_due = swarm.audit.starts_kafka() && !swarm.audit.outcomes().any(has_come);
+    Threat::StoreOutage.strike().filter(|strike| is_due && swarm.allows(*strike))
+}
+
+/// Whether the audit still needs clusters with remote storage for the turns with short reads.
+pub(super) fn owes_short_reads(audit: &Audit) -> bool {
+    let had_some = |turn: &Turn| {
+        turn.workload == READER
+            && turn.strikes.iter().any(|(_, one)| one.action == FaultKind::StoreShortRead)
+    };
+    let may_read = |base: &RunPlan| {
+        base.worker.workload == READER
+            && (base.worker.topic.is_tiered() || !audit.is_given("tiered_storage"))
+    };
+    let turns = audit.outcomes().filter(|(turn, one)| had_some(turn) && one.operations > 0);
+    turns.count() < SHORT_READ_TURNS
+        && audit.wants(FaultKind::StoreShortRead.into())
+        && audit.bases.iter().any(may_read)
+        && !audit.is_settled(Promise::TieredStorage)
+}
+
+pub(super) fn short_read(swarm: &Swarm<'_>) -> Option<Strike> {
+    let strike = Strike::plain(FaultKind::StoreShortRead, Target::All);
+    (swarm.allows(strike) && owes_short_reads(swarm.audit)).then_some(strike)
+}
 
 /// How many of these offsets the final reads passed. Those that retention had deleted by the end of the reads do not count.
 pub(super) fn reads(history: &History, remote: &RemoteOffsets) -> u64 {
@@ -39,7 +82,6 @@ mod tests {
     use super::*;
     use crate::audit::outcome::breaches;
     use crate::audit::tests::recording;
-    use perjury_worker::plan::Workload;
 
     /// The anomaly of a recording's finding, whether that breaks the promise, and the remote offsets that were read.
     fn judged(name: &str) -> (String, bool, u64) {

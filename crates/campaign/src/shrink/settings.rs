@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// Places in a `plan.json`. None is a promise of the clients, such as `acks`: without it, a finding would be another.
-const OF_CLIENTS: [&str; 14] = [
+const OF_CLIENTS: [&str; 15] = [
     "/burst",
     "/client/member_size",
     "/client/mixed_protocols",
@@ -13,6 +13,7 @@ const OF_CLIENTS: [&str; 14] = [
     "/client/send_timeout_ms",
     "/client/varied_records",
     "/cluster/log_dirs",
+    "/destructive_admin",
     "/fault_settings",
     "/key_dist",
     "/poll_ratio",

@@ -9,9 +9,10 @@ use super::Proof;
 use super::chain::{self, elected};
 use super::provers::Fit;
 use crate::facts::Context;
+use crate::facts::expiry::expired;
 use crate::finding::Link;
 use crate::names::cause;
-use crate::observations::{Commits, Range, moves, reads_count};
+use crate::observations::{Commits, Committed, Range, moves, reads_count};
 use crate::report::Example;
 
 /// Where Kafka's coordinators keep what groups committed.
@@ -27,6 +28,15 @@ const HEARD_NS: i64 = 3_000_000_000;
 pub(super) fn gone_back(ctx: &Context<'_>, example: &Example) -> Option<Proof> {
     let mut rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
     let (committed, asked) = (rows.next()?, rows.next()?);
+    // No coordinator has lost an offset that somebody may have removed.
+    let is_removed = |one: &Committed| {
+        one.row == asked
+            && Some(&one.at.1) == example.key.as_ref()
+            && expired(ctx, &one.at, committed, one.invoked)
+    };
+    if ctx.observed().committed.iter().any(is_removed) {
+        return None;
+    }
     let (from, to) = (ctx.history.time(committed)?, ctx.history.time(asked)?);
     let since = ctx.history.time(ctx.invoked(committed)?)?.saturating_sub(DEPOSED_NS);
     let mut struck = ctx.around.faults.iter().flat_map(|fault| &fault.nodes);

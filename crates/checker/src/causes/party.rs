@@ -58,6 +58,9 @@ pub(super) fn at_fault(ctx: &Context<'_>, finding: &Finding) -> Option<AtFault> 
             (Some(party), "the wire confirms all that the clients reported".to_owned())
         }
         _ if is_driven => replay(&format!("--client {LIBRDKAFKA}")),
+        _ if ctx.history.needs_librdkafka() => {
+            (None, "no other client supports the options of this run".to_owned())
+        }
         _ => replay("--client java"),
     };
     // librdkafka takes the roles that a library lacks.

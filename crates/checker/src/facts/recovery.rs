@@ -4,10 +4,8 @@ use super::Context;
 use crate::observations::{corrupts, leaves_open};
 use crate::words;
 use perjury_history::OpError;
-use perjury_history::recovery::{Stall, Task};
+use perjury_history::recovery::{CONTROL_READS_MIN, Stall, Task};
 
-/// How often the control must have read meanwhile. It tries about twice a second.
-const CONTROL_READS_MIN: u64 = 10;
 /// How many equal answers are a refusal throughout.
 const REFUSALS_MIN: u64 = 3;
 

@@ -7,6 +7,9 @@ use perjury_history::recovery::Recovery;
 use perjury_history::{FaultType, Maintenance};
 use std::collections::BTreeMap;
 
+/// A broker shuts down if it cannot tell the controller of a failed log directory for so long (KIP-858, `log.dir.failure.timeout.ms`).
+const LOG_DIR_FAILURE_TIMEOUT_NS: i64 = 30_000_000_000;
+
 /// The end of a broker's process while clients were at work.
 #[derive(Debug, Clone)]
 pub(crate) struct Crash {
@@ -77,9 +80,10 @@ impl Failures {
             Observation::Log { line, .. } => {
                 self.out_of_space
                     .extend(line.contains("No space left on device").then_some((node, row)));
+                let root = root_cause(line);
                 self.last_errors
-                    .extend(root_cause(line).map(|(_, class, place)| (node, (class, place))));
-                let thrown = thrown(line).or_else(|| panicked(line));
+                    .extend(root.clone().map(|(_, class, place)| (node, (class, place))));
+                let thrown = root.and_then(defect).or_else(|| panicked(line));
                 self.exceptions.extend(thrown.map(|(class, place)| Exception {
                     row,
                     node,
@@ -112,19 +116,26 @@ impl Failures {
                 fault.nodes.contains(&node) || fault.nodes.is_empty() || is_of_all(fault)
             })
         };
+        let was_signalled =
+            matches!(exit.signal.or(exit.code.map(|code| code.saturating_sub(128))), Some(9 | 15));
+        let has_lasted = |fault: &Fault| {
+            let since = fault.start.zip(i64::try_from(exit.at_ns).ok());
+            since
+                .is_some_and(|(start, end)| end.saturating_sub(start) >= LOG_DIR_FAILURE_TIMEOUT_NS)
+        };
         let ends_it = |fault: &&Fault| {
-            (is_of_all(fault)
-                || matches!(
-                    fault.f.parse(),
-                    Ok(Kill | Stop | Restart | LoseTail | BitFlip | LoseIndexes | LogDirFailure)
-                ))
+            let may_end = match fault.f.parse() {
+                Ok(Kill | Stop | Restart | LoseTail | BitFlip | LoseIndexes) => true,
+                // Its healing kills the broker, which has to work on with its other directories until then.
+                Ok(LogDirFailure) => was_signalled || has_lasted(fault),
+                _ => is_of_all(fault),
+            };
+            may_end
                 && fault
                     .healed
                     .is_none_or(|healed| i64::try_from(exit.at_ns).is_ok_and(|at| at <= healed))
         };
         // A fault ends one process. If its successor ends too, by neither SIGKILL nor SIGTERM, the broker did not come back.
-        let was_signalled =
-            matches!(exit.signal.or(exit.code.map(|code| code.saturating_sub(128))), Some(9 | 15));
         if hit().find(ends_it).is_some_and(|fault| {
             self.ended_by.insert(node, fault.id) != Some(fault.id) || was_signalled
         }) {
@@ -143,8 +154,7 @@ impl Failures {
 
 /// The class and the place of an exception that stands for a defect. Kafka has classes of its own for what a failover brings,
 /// and the runtime has them for I/O and timeouts. Those of the language itself mean a broken assumption.
-fn thrown(trace: &str) -> Option<(String, String)> {
-    let (package, class, place) = root_cause(trace)?;
+fn defect((package, class, place): (&str, String, String)) -> Option<(String, String)> {
     let is_of_language = matches!(package, "java.lang" | "java.util" | "java.nio" | "scala");
     (is_of_language && class != "InterruptedException").then_some((class, place))
 }

@@ -102,6 +102,12 @@ impl Recording<'_> {
         }
     }
 
+    /// Whether the plan has an option that no other client library supports.
+    pub(crate) fn needs_librdkafka(&self) -> bool {
+        let is_given = |name: &&str| !self.header.plan["client"][*name].is_null();
+        ["member_size", "mixed_protocols", "varied_records"].iter().any(is_given)
+    }
+
     /// What the plan demands as `coverage_min`.
     pub(crate) fn demands(&self) -> Vec<Demand<'_>> {
         let asked = self.header.plan.get("coverage_min").and_then(Value::as_object);

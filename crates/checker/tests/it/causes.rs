@@ -319,6 +319,8 @@ fn a_commit_that_is_gone_was_lost_with_its_coordinator_or_by_the_one_that_stayed
     assert_eq!(lost.as_deref(), Some("commits-lost-with-coordinator"));
     // Either of them may have taken the commit.
     assert_eq!(proved(vec![coordinates(2, 1)], Vec::new()), None);
+    let removal = member(2, "delete-groups", json!([]), json!({}));
+    assert_eq!(proved(Vec::new(), removal.into()), None);
 }
 
 /// A commit of generation 1 after the topic-partition was given to member 2 in generation 2.

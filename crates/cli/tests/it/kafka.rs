@@ -267,6 +267,19 @@ fn a_large_group_that_changes_its_protocol_is_stuck_only_on_the_release_with_tha
     assert_eq!(stuck, [1, 0]);
 }
 
+#[test]
+#[ignore = "starts two versions of Apache Kafka: needs java and mvn"]
+fn a_short_read_leaves_a_remote_segment_unreadable_only_on_the_release_with_that_bug() {
+    let options = "--nodes 1 --tiered-storage --rate 60 -c 3 --partitions 2 --poll-ratio 0.6 --time-limit 45s";
+    let shown = ["3.6.0", "4.4.0"].map(|version| {
+        let mut args = Vec::from_iter(options.split_whitespace());
+        args.extend(["--cluster-version", version, "--schedule", "store-short-read at 36s for 2s"]);
+        let report = run(&args);
+        (report["coverage"]["faults_witnessed"] == 1, count(&report, "unreadable-log"))
+    });
+    assert_eq!(shown, [(true, 1), (true, 0)]);
+}
+
 fn recorded(name: &str) -> Value {
     let file = format!("{}/tests/recordings/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
     serde_json::from_slice(&ended(binary().args(["check", &file, "-o", "json"])).stdout).unwrap()

@@ -107,8 +107,15 @@ fn offsets_are_listed_by_both_clients_and_for_edge_values() {
 }
 
 #[test]
-fn topics_come_and_go_while_a_node_is_killed() {
-    kept(5, 8, &with("admin", &["--nemesis", "kill", "--target", "follower"]), |_, _| {});
+fn topics_and_groups_come_and_go_while_a_node_is_killed() {
+    let args = with("admin", &["--destructive-admin", "--nemesis", "kill", "--target", "follower"]);
+    kept(5, 8, &args, |_, _| {});
+}
+
+#[test]
+fn a_coordinator_that_returns_an_offset_from_before_its_reset_is_caught() {
+    let args = with("admin", &["--destructive-admin", "--nemesis", "none"]);
+    caught("commit-regression", Some("commit-regression"), 7, &args);
 }
 
 #[test]

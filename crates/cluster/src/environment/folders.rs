@@ -8,7 +8,7 @@ pub const LOG_DIRS_MAX: u32 = 8;
 /// Below its `dir`, Kafka's `LocalTieredStorage` keeps everything in a folder of this name.
 const LINK: &str = "kafka-tiered-storage";
 /// The folder that the brokers share, from the folder of a node.
-const SHARED: &str = "../../remote-storage";
+pub(super) const SHARED: &str = "../../remote-storage";
 
 /// Points a node's link at the shared storage, or at a file. Then every request fails, but the broker can still start.
 pub(crate) fn link_store(node_dir: &Path, is_reachable: bool) -> io::Result<()> {

@@ -5,6 +5,7 @@ mod disk;
 pub(crate) mod files;
 pub(crate) mod folders;
 pub(crate) mod indexes;
+pub(crate) mod short_reads;
 
 pub use disk::Disk;
 pub use folders::LOG_DIRS_MAX;

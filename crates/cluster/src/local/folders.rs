@@ -3,11 +3,12 @@
 
 use super::LocalProcesses;
 use crate::driver::DriverError;
-use crate::environment::folders;
+use crate::environment::{folders, short_reads};
 use crate::error::about;
-use crate::fault::{FaultKind, FaultObservation};
+use crate::fault::FaultObservation;
 use crate::node::NodeId;
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -23,14 +24,36 @@ impl LocalProcesses {
         node: NodeId,
         is_out: bool,
     ) -> Result<FaultObservation, DriverError> {
-        let (dir, since) = (self.context().node_dir(node), self.logged_bytes(node));
+        let (dir, logs) = (self.context().node_dir(node), self.logs_from_now(&[node]));
         folders::link_store(&dir, !is_out).map_err(about(STORE))?;
         let what = format!("the remote storage of node {node}");
         Ok(if is_out {
-            self.complaint(node, since, what, "RemoteStorageException").await
+            self.complaint(&logs, what, "RemoteStorageException", || Ok(())).await?
         } else {
             self.seen(what, "linked again".to_owned(), folders::reaches_store(&dir))
         })
+    }
+
+    /// The storage is shared, so any of the nodes may be the one that reads from it.
+    pub(super) async fn set_short_reads(
+        &self,
+        nodes: &[NodeId],
+        is_on: bool,
+    ) -> Result<Option<FaultObservation>, DriverError> {
+        let Some(dir) = nodes.first().map(|node| self.context().node_dir(*node)) else {
+            return Ok(None);
+        };
+        let (what, logs) =
+            ("the indexes in the remote storage".to_owned(), self.logs_from_now(nodes));
+        let seen = if is_on {
+            // Brokers keep the indexes that they have read, so only new segments are sure to be met.
+            self.complaint(&logs, what, "CorruptIndexException", || short_reads::shorten(&dir))
+                .await
+        } else {
+            short_reads::restore(&dir)
+                .map(|count| self.seen(what, format!("{count} restored"), true))
+        };
+        Ok(Some(seen.map_err(about(STORE))?))
     }
 
     pub(super) async fn fail_log_dir(
@@ -38,10 +61,10 @@ impl LocalProcesses {
         node: NodeId,
         pick: u64,
     ) -> Result<FaultObservation, DriverError> {
-        let since = self.logged_bytes(node);
+        let logs = self.logs_from_now(&[node]);
         let dir = folders::hide_log_dir(&self.data_dir(node), pick).map_err(about(LOG_DIR))?;
         let what = dir.display().to_string();
-        Ok(self.complaint(node, since, what, "Stopping serving replicas in dir").await)
+        Ok(self.complaint(&logs, what, "Stopping serving replicas in dir", || Ok(())).await?)
     }
 
     /// A broker uses a failed directory again only after a restart (KIP-112), so this ends it.
@@ -49,10 +72,7 @@ impl LocalProcesses {
         &self,
         node: NodeId,
     ) -> Result<FaultObservation, DriverError> {
-        match self.control(FaultKind::Kill, node, None).await {
-            Ok(_) | Err(DriverError::NotRunning(_)) => {}
-            Err(error) => return Err(error),
-        }
+        self.kill_if_running(node).await?;
         let count = folders::restore_log_dirs(&self.data_dir(node)).map_err(about(LOG_DIR))?;
         Ok(self.seen(
             format!("the log directories of node {node}"),
@@ -65,35 +85,47 @@ impl LocalProcesses {
         FaultObservation { what, before: None, after, at_ns: self.now_ns(), shows }
     }
 
-    fn log_of(&self, node: NodeId) -> std::path::PathBuf {
-        self.context().node_dir(node).join("stdout.log")
+    /// What these nodes log from now on.
+    fn logs_from_now(&self, nodes: &[NodeId]) -> Logs {
+        let of = |node: &NodeId| {
+            let file = self.context().node_dir(*node).join("stdout.log");
+            (*node, file.metadata().map_or(0, |meta| meta.len()), file)
+        };
+        Logs(nodes.iter().map(of).collect())
     }
 
-    fn logged_bytes(&self, node: NodeId) -> u64 {
-        self.log_of(node).metadata().map_or(0, |meta| meta.len())
-    }
-
-    /// Waits for the node to log these words after the byte `since`.
+    /// Waits for one of the nodes to log these words, and calls `meanwhile` after each look.
     async fn complaint(
         &self,
-        node: NodeId,
-        since: u64,
+        logs: &Logs,
         what: String,
         words: &str,
-    ) -> FaultObservation {
-        let has_logged = || {
-            let (mut log, mut new) = (std::fs::File::open(self.log_of(node))?, Vec::new());
-            log.seek(SeekFrom::Start(since))?;
-            log.read_to_end(&mut new)?;
-            std::io::Result::Ok(String::from_utf8_lossy(&new).contains(words))
-        };
+        meanwhile: impl Fn() -> io::Result<()>,
+    ) -> io::Result<FaultObservation> {
         let deadline = Instant::now() + OPPORTUNITY;
         while Instant::now() < deadline {
-            if has_logged().unwrap_or(false) {
-                return self.seen(what, format!("the node logged \"{words}\""), true);
+            if let Some(node) = logs.first_with(words) {
+                return Ok(self.seen(what, format!("node {node} logged \"{words}\""), true));
             }
             tokio::time::sleep(POLL).await;
+            meanwhile()?;
         }
-        self.seen(what, format!("the node did not log \"{words}\""), false)
+        Ok(self.seen(what, format!("no node logged \"{words}\""), false))
+    }
+}
+
+/// The logs of nodes, each from a byte on.
+struct Logs(Vec<(NodeId, u64, PathBuf)>);
+
+impl Logs {
+    fn first_with(&self, words: &str) -> Option<NodeId> {
+        let has_them = |file: &PathBuf, since: u64| {
+            let (mut log, mut new) = (std::fs::File::open(file)?, Vec::new());
+            log.seek(SeekFrom::Start(since))?;
+            log.read_to_end(&mut new)?;
+            io::Result::Ok(String::from_utf8_lossy(&new).contains(words))
+        };
+        let found = self.0.iter().find(|(_, since, file)| has_them(file, *since).unwrap_or(false));
+        found.map(|(node, ..)| *node)
     }
 }

@@ -164,6 +164,13 @@ impl LocalProcesses {
         Ok(sights)
     }
 
+    pub(super) async fn kill_if_running(&self, node: NodeId) -> Result<(), DriverError> {
+        match self.control(FaultKind::Kill, node, None).await {
+            Ok(_) | Err(DriverError::NotRunning(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
     async fn heal_disk(
         &self,
         environment: &FaultEnvironment,
@@ -173,10 +180,7 @@ impl LocalProcesses {
         let disk = environment.disk(node).ok_or(DriverError::NotPrepared)?;
         if kind == FaultKind::DiskError && self.exit_of(node).is_none() {
             // A file system that failed can only be mounted anew when nobody uses it.
-            match self.control(FaultKind::Kill, node, None).await {
-                Ok(_) | Err(DriverError::NotRunning(_)) => {}
-                Err(error) => return Err(error),
-            }
+            self.kill_if_running(node).await?;
         }
         let after = blocking(move || {
             match kind {

@@ -88,6 +88,10 @@ impl LocalProcesses {
         nodes: &[NodeId],
         is_on: bool,
     ) -> Result<Seen, DriverError> {
+        if fault == FaultKind::StoreShortRead {
+            let seen = self.set_short_reads(nodes, is_on).await?;
+            return Ok(Vec::from_iter(seen.map(|seen| (nodes.to_vec(), seen))));
+        }
         let (environment, clock) = (self.environment()?, self.context().clock());
         let each = nodes.iter().map(|node| async {
             match self.context().abilities.kafka {

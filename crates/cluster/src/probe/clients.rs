@@ -5,8 +5,8 @@ use super::wire::Connection;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::{
-    ConsumerGroupHeartbeatRequest, GroupId, InitProducerIdRequest, LeaveGroupRequest,
-    OffsetFetchRequest, TransactionalId,
+    ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, GroupId, InitProducerIdRequest,
+    LeaveGroupRequest, OffsetFetchRequest, TransactionalId,
 };
 use kafka_protocol::protocol::StrBytes;
 use perjury_history::wire::{Member, Offsets};
@@ -38,6 +38,20 @@ impl Connection {
             })
         });
         Ok(all.collect())
+    }
+
+    /// Deletes a group without members that this broker coordinates, with its offsets.
+    ///
+    /// # Errors
+    /// [`ProbeError`].
+    pub async fn delete_group(&mut self, group: &str, deadline: Instant) -> Result<(), ProbeError> {
+        let version = self.version::<DeleteGroupsRequest>(0, 2)?;
+        let request = DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text(group))]);
+        let answer = self.request(&request, version, deadline).await?;
+        let Some(result) = answer.results.first() else {
+            return Err(ProbeError::malformed(&self.address, "no result for the group"));
+        };
+        self.check(result.error_code, None)
     }
 
     /// Removes a member from a group that this broker coordinates, as the end of its session would. Returns whether it was a member.

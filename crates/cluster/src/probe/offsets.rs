@@ -230,6 +230,19 @@ impl Connection {
         commit: GroupCommit<'_>,
         deadline: Instant,
     ) -> Result<(), ProbeError> {
+        let codes = self.commit_each(commit, deadline).await?;
+        codes.into_values().try_for_each(|code| self.check(code, None))
+    }
+
+    /// The same, with Kafka's error code for each partition: a broker may refuse some of them and store the others.
+    ///
+    /// # Errors
+    /// [`ProbeError`], after which the offsets may have been committed.
+    pub async fn commit_each(
+        &mut self,
+        commit: GroupCommit<'_>,
+        deadline: Instant,
+    ) -> Result<BTreeMap<i32, i16>, ProbeError> {
         // Above 7 the request has tagged fields, which nothing here needs.
         let version = self.version::<OffsetCommitRequest>(5, 7)?;
         let partitions = commit.offsets.iter().map(|(partition, offset)| {
@@ -248,9 +261,6 @@ impl Connection {
             .with_topics(vec![topic]);
         let answer = self.request(&request, version, deadline).await?;
         let reply = answer.topics.iter().flat_map(|topic| &topic.partitions);
-        for partition in reply {
-            self.check(partition.error_code, None)?;
-        }
-        Ok(())
+        Ok(reply.map(|one| (one.partition_index, one.error_code)).collect())
     }
 }

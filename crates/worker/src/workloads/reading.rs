@@ -2,7 +2,7 @@
 
 use crate::recovery::{self, Control, Wait};
 use crate::session::{Session, SessionError};
-use perjury_history::recovery::{Recovery, Task};
+use perjury_history::recovery::{CONTROL_READS_MIN, Recovery, Task};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -12,8 +12,6 @@ use tokio_util::sync::CancellationToken;
 const SUSPECT: Duration = Duration::from_secs(3);
 /// The least time without progress after which a log counts as unreadable.
 const STUCK: Duration = Duration::from_secs(30);
-/// How often the control must have read by then. Otherwise the read goes on until its time limit.
-const CONTROL_READS_MIN: u64 = 10;
 
 /// How long a partition must give nothing more before it counts as read to its end: longer than brokers hold back a fetch for
 /// which there is nothing (`fetch.max.wait.ms` is 500 by default).

@@ -3,7 +3,7 @@
 use super::{Workload, observers, txn};
 use crate::plan::WorkerPlan;
 use crate::session::{Session, SessionError, Shared};
-use perjury_cluster::probe::{ProbeError, StableOffsets};
+use perjury_cluster::probe::{Connection, ProbeError, StableOffsets};
 use perjury_history::{F, Kind, OpError, Payload};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -34,11 +34,12 @@ pub(super) async fn fetch_all(
             if stop.is_cancelled() || began.elapsed() >= patience {
                 return Ok(());
             }
-            let is_open = match fetch(session, address, &group).await? {
-                Ok(answer) => !answer.unstable.is_empty(),
-                Err(ProbeError::Version { .. }) => return Ok(()),
-                Err(_) => began.elapsed() < UNANSWERED,
-            };
+            let is_open =
+                match fetch(session, &group, ask(&session.shared, address, &group)).await? {
+                    Ok(answer) => !answer.unstable.is_empty(),
+                    Err(ProbeError::Version { .. }) => return Ok(()),
+                    Err(_) => began.elapsed() < UNANSWERED,
+                };
             open.extend(is_open.then_some(group));
         }
         if open.is_empty() {
@@ -63,16 +64,16 @@ pub(crate) async fn is_any_unstable(shared: &Shared) -> Option<bool> {
 }
 
 /// One question, as an operation.
-async fn fetch(
+pub(super) async fn fetch(
     session: &Session,
-    address: &str,
     group: &str,
+    request: impl Future<Output = Result<StableOffsets, ProbeError>>,
 ) -> Result<Result<StableOffsets, ProbeError>, SessionError> {
     let (shared, topic) = (&session.shared, &session.shared.plan.topic);
     let asked =
         session.draft(Kind::Invoke, F::parse("committed"), Payload::None).with("group", group);
     shared.recorder.record(asked.clone())?;
-    let answer = ask(shared, address, group).await;
+    let answer = request.await;
     let failed = |code: &str, message| {
         asked.clone().ended(Kind::Fail).with_error(OpError { code: code.into(), message })
     };
@@ -94,8 +95,18 @@ async fn fetch(
 
 async fn ask(shared: &Shared, address: &str, group: &str) -> Result<StableOffsets, ProbeError> {
     let (soon, topic) = (Instant::now() + REQUEST, &shared.plan.topic);
-    let (_, coordinator) =
-        shared.security.connect(address, soon).await?.group_coordinator(group, soon).await?;
-    let mut connection = shared.security.connect(&coordinator, soon).await?;
+    let mut connection = coordinator(shared, address, group, soon).await?;
     connection.stable_offsets(group, &topic.topic, topic.partitions, soon).await
+}
+
+/// Connects to the coordinator of a group, as the broker at `address` names it.
+pub(super) async fn coordinator(
+    shared: &Shared,
+    address: &str,
+    group: &str,
+    deadline: Instant,
+) -> Result<Connection, ProbeError> {
+    let mut any = shared.security.connect(address, deadline).await?;
+    let (_, coordinator) = any.group_coordinator(group, deadline).await?;
+    shared.security.connect(&coordinator, deadline).await
 }

@@ -52,6 +52,8 @@ fn nothing_is_drawn_that_contradicts_these_options() {
         "varied_records = true",
         "workload = 'group'\nmixed_protocols = true",
         "workload = 'group'\nmember_size = 9",
+        "workload = 'admin'\ndestructive_admin = true",
+        "tiered_storage = false",
     ] {
         let begun = begun_as(&lasting(20), &format!("{KAFKA}\n{given}"), 1).unwrap();
         let (_, plans) = play(begun, &survey(), |_, _| ());
@@ -77,4 +79,45 @@ fn files_whose_loss_has_ended_a_broker_are_not_lost_again() {
         outcome.broken.extend(has_lost.then(|| (Promise::StableBrokers, finding("broker-crash"))));
     });
     assert_eq!(crashing, 1);
+}
+
+#[test]
+fn half_an_hour_has_large_mixed_groups_at_the_limit_of_a_batch_and_short_reads_between_other_faults()
+ {
+    for seed in 0..8 {
+        let (audit, _) = play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), |_, _| ());
+        let has_all =
+            |turn: &Turn, names: &[&str]| names.iter().all(|name| turn.drawn.contains_key(*name));
+        let in_cluster = |turn: &Turn, name: &str| {
+            let first = turn.round.unwrap() - turn.after;
+            audit.turns.iter().any(|other| other.round == Some(first) && has_all(other, &[name]))
+        };
+        let large =
+            audit.turns.iter().filter(|turn| has_all(turn, &["member_size", "mixed_protocols"]));
+        assert!(
+            large.filter(|turn| in_cluster(turn, "message.max.bytes")).count() > 0,
+            "seed {seed}"
+        );
+        let short_reads = |turn: &&Turn| {
+            turn.strikes.iter().filter(|(_, one)| one.action == FaultType::StoreShortRead).count()
+                > 1
+        };
+        let readers =
+            audit.turns.iter().filter(|turn| turn.workload == Workload::Queue && turn.is_tiered);
+        assert!(readers.filter(short_reads).count() >= 3, "seed {seed}");
+        let first =
+            audit.turns.iter().find(|turn| has_all(turn, &[perjury_run::REMOTE_STORAGE])).unwrap();
+        assert!(!has_all(first, &["log_dirs"]), "seed {seed}");
+    }
+}
+
+#[test]
+fn short_reads_end_once_tiered_storage_is_broken() {
+    let (_, plans) = play(begun_as(&lasting(60), KAFKA, 1).unwrap(), &survey(), |_, outcome| {
+        let has_met = outcome.faults.iter().any(|kind| kind == "store-short-read");
+        outcome.broken.extend(has_met.then(|| (Promise::TieredStorage, finding("unreadable-log"))));
+    });
+    let with_it =
+        plans.iter().filter(|plan| plan.worker.fault_kinds().contains(&FaultType::StoreShortRead));
+    assert_eq!(with_it.count(), 3, "the runs of one round");
 }

@@ -4,6 +4,8 @@
 //! back, deletes its records and then the topic; in between it deletes old records of the topic under test. After each deletion it asks
 //! where the log begins. All other threads do what they do in the workload `queue`.
 
+mod destructive;
+
 use super::list_offsets::ask_for_bounds;
 use super::{Description, queue, threads};
 use crate::client::StartAt;
@@ -11,6 +13,7 @@ use crate::generator::OpStream;
 use crate::librdkafka::{LogContext, base_config};
 use crate::pacing::Pacer;
 use crate::plan::TopicSettings;
+use crate::recorder::Draft;
 use crate::session::{Session, SessionError, Shared};
 use perjury_history::{F, Kind, OpError, Payload};
 use rand::{Rng, SeedableRng};
@@ -52,6 +55,8 @@ pub(super) const DESCRIPTION: Description = Description {
 
 /// How many of the newest records of a partition are left alone.
 const KEPT: i64 = 25;
+/// With `--destructive-admin`, one deletion in this many spares none of them.
+const TO_THE_END_ONE_IN: u32 = 8;
 /// The mean time between two operations of the administrator.
 const PACE: Duration = Duration::from_millis(250);
 /// How long a request may take.
@@ -90,6 +95,7 @@ struct Administrator {
     /// Up to where records of each partition were asked to be deleted.
     deleted: BTreeMap<i32, i64>,
     made: u32,
+    destructive: destructive::State,
 }
 
 impl Administrator {
@@ -104,6 +110,7 @@ impl Administrator {
             rng,
             deleted: BTreeMap::new(),
             made: 0,
+            destructive: destructive::State::default(),
             shared,
         })
     }
@@ -116,6 +123,10 @@ impl Administrator {
                 self.topic_life(&mut turn).await?;
             } else {
                 self.delete_records().await?;
+            }
+            if self.shared.plan.destructive_admin {
+                self.change_group().await?;
+                self.shorten_retention().await?;
             }
             turns += 1;
         }
@@ -137,18 +148,29 @@ impl Administrator {
         reply: impl FnOnce(T) -> Result<Value, Code>,
     ) -> Result<bool, SessionError> {
         let asked = self.session.draft(Kind::Invoke, F::parse(f), Payload::Json(asked));
-        self.shared.recorder.record(asked.clone())?;
-        let answer = match tokio::time::timeout(REQUEST_LIMIT * 2, request).await {
-            Ok(Ok(answer)) => reply(answer),
-            Ok(Err(error)) => Err(code_of(&error)),
-            Err(_) => Err(Code::OperationTimedOut),
+        let answer = async {
+            let answer = match tokio::time::timeout(REQUEST_LIMIT * 2, request).await {
+                Ok(Ok(answer)) => reply(answer),
+                Ok(Err(error)) => Err(code_of(&error)),
+                Err(_) => Err(Code::OperationTimedOut),
+            };
+            let error =
+                |code: Code| OpError { code: format!("{code:?}"), message: code.to_string() };
+            answer.map_err(|code| (kind_of(code), error(code)))
         };
-        let done = match answer {
+        self.record(asked, answer).await
+    }
+
+    /// Records an invocation, sends its request, and records the answer. Returns whether that is ok.
+    async fn record(
+        &mut self,
+        asked: Draft,
+        answer: impl Future<Output = Result<Value, (Kind, OpError)>>,
+    ) -> Result<bool, SessionError> {
+        self.shared.recorder.record(asked.clone())?;
+        let done = match answer.await {
             Ok(value) => asked.ended(Kind::Ok).with_value(Payload::Json(value)),
-            Err(code) => {
-                let error = OpError { code: format!("{code:?}"), message: code.to_string() };
-                asked.ended(kind_of(code)).with_error(error)
-            }
+            Err((kind, error)) => asked.ended(kind).with_error(error),
         };
         let kind = done.kind;
         self.shared.recorder.record(done)?;
@@ -158,15 +180,17 @@ impl Administrator {
         Ok(kind == Kind::Ok)
     }
 
-    /// Deletes records of one partition up to some way before its end.
+    /// Deletes records of one partition up to some way before its end, or up to the last acknowledged one.
     async fn delete_records(&mut self) -> Result<(), SessionError> {
         let topic = self.shared.plan.topic.clone();
         let partition = self.rng.random_range(0..topic.partitions);
         let share = self.rng.random_range(1..=4);
         let end = self.shared.progress.last_acknowledged(partition).unwrap_or(0);
         let before = self.deleted.get(&partition).copied().unwrap_or(0);
-        // A part of what consumers that come new do not read any more.
-        let offset = before + (end - KEPT - before) * share / 4;
+        let takes_all =
+            self.shared.plan.destructive_admin && self.rng.random_ratio(1, TO_THE_END_ONE_IN);
+        // Otherwise a part of what consumers that come new do not read any more.
+        let offset = if takes_all { end + 1 } else { before + (end - KEPT - before) * share / 4 };
         if offset <= before {
             return Ok(());
         }
