@@ -97,6 +97,10 @@ mod tests {
                 "cluster = 'kafka'\ntiered_storage = true\nworkload = 'compacted'",
                 "compacted topics",
             ),
+            (
+                "cluster = 'kafka'\nvaried_records = true\ncluster_set = { 'producer.id.expiration.ms' = 90000 }",
+                "above 12 hours",
+            ),
             ("destructive_admin = true", "only with --workload admin"),
             ("varied_records = true\nworkload = 'compacted'", "need their keys"),
             ("varied_records = true\nclient = 'java'", "only with librdkafka"),

@@ -12,8 +12,9 @@ use rand_chacha::ChaCha8Rng;
 const LARGE_BYTES: usize = 990_000;
 const LARGE_ONE_IN: u32 = 4_001;
 const HEADERS: u32 = 40;
-/// Less than Kafka's default retention.
-const PAST_MS: u32 = 3 * 24 * 3_600_000;
+/// A broker forgets a producer whose last timestamp is older than `producer.id.expiration.ms`, a day by default, and may then write a
+/// retry twice.
+pub const PAST_MS: u32 = 12 * 3_600_000;
 /// Less than the hour that Kafka accepts by default from 4.0 on (`message.timestamp.after.max.ms`).
 pub(crate) const FUTURE_MS: u32 = 30 * 60_000;
 

@@ -45,8 +45,7 @@ impl Audit {
                 && cluster.upgrade_to.is_none()
                 && (self.is_in_later_rounds() || is_asked(*action))
                 && !(*action == FaultKind::LoseIndexes && self.has_failed_to_rebuild(cluster))
-                && !(*action == FaultKind::StoreShortRead
-                    && self.is_settled(Promise::TieredStorage))
+                && !(*action == FaultKind::StoreShortRead && tiers::is_broken_by_short_reads(self))
         })
     }
 

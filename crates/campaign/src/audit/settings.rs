@@ -65,6 +65,7 @@ impl Variable {
         let is_set = |name: &&str| match self.place {
             Place::Broker | Place::Topic => {
                 plan.cluster.settings.expose().contains_key(*name)
+                    || audit.given.iter().any(|given| given == name)
                     || worker
                         .workload
                         .topics(worker)

@@ -230,7 +230,9 @@ fn tier(plan: &mut RunPlan, _: &str) -> Option<()> {
 }
 
 fn vary_records(plan: &mut RunPlan, _: &str) -> Option<()> {
-    plan.worker.client.library.is_none().then(|| plan.worker.client.varied_records = true)
+    let is_open =
+        plan.worker.client.library.is_none() && !plan.forgets_producers_of_varied_records();
+    is_open.then(|| plan.worker.client.varied_records = true)
 }
 
 /// A cluster with a separate controller may lose power, which cuts the log of its group coordinator too.
@@ -339,7 +341,7 @@ pub(super) static VARIABLES: &[Variable] = &[
     // No client is idle for so long within a round, so only the ids of earlier rounds expire.
     broker("transactional.id.expiration.ms", &["90000"])
         .on(On::Later)
-        .also(&["producer.id.expiration.ms"])
+        .also(&["producer.id.expiration.ms", "varied_records"])
         .with(&[
             ("producer.id.expiration.ms", "90000"),
             ("producer.id.expiration.check.interval.ms", "1000"),

@@ -41,7 +41,15 @@ pub(super) fn owes_short_reads(audit: &Audit) -> bool {
     turns.count() < SHORT_READ_TURNS
         && audit.wants(FaultKind::StoreShortRead.into())
         && audit.bases.iter().any(may_read)
-        && !audit.is_settled(Promise::TieredStorage)
+        && !is_broken_by_short_reads(audit)
+}
+
+/// Whether a run with short reads broke the promise. More of them would only hide other bugs.
+pub(super) fn is_broken_by_short_reads(audit: &Audit) -> bool {
+    audit.outcomes().any(|(_, one)| {
+        one.broken.contains_key(&Promise::TieredStorage)
+            && one.faults.iter().any(|kind| kind == FaultKind::StoreShortRead.as_str())
+    })
 }
 
 pub(super) fn short_read(swarm: &Swarm<'_>) -> Option<Strike> {
