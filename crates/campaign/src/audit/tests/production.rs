@@ -121,3 +121,12 @@ fn short_reads_end_once_tiered_storage_is_broken() {
         plans.iter().filter(|plan| plan.worker.fault_kinds().contains(&FaultType::StoreShortRead));
     assert_eq!(with_it.count(), 3, "the runs of one round");
 }
+
+#[test]
+fn no_replay_with_java_is_suggested_for_a_run_that_needs_librdkafka() {
+    let mut rows = recording("unexplained/unreadable-remote-segment");
+    let at_fault = |rows: &[_]| breaches_in(rows, Workload::Queue).remove(0).0.at_fault.unwrap();
+    assert!(at_fault(&rows).contains("--client java"));
+    rows[0]["plan"]["client"]["varied_records"] = true.into();
+    assert!(at_fault(&rows).ends_with("no other client supports the options of this run"));
+}
