@@ -124,6 +124,7 @@ async fn shared(
         key_dist: None,
         transactions: false,
         destructive_admin: false,
+        producer_epoch: None,
         transaction_mix: perjury_worker::plan::TransactionMix::default(),
         time_limit_ms: 60_000,
         recovery_limit_ms: 10_000,

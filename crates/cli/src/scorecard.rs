@@ -44,7 +44,7 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
         let numbers: String =
             (1..=cards.len()).map(|n| format!("{:STANDING$}", format!("({n})"))).collect();
         for (name, found) in Scorecard::findings_side_by_side(cards) {
-            lines.push(format!("{BOLD}Finding{BOLD:#}  {}", printable(name)));
+            lines.push(format!("{BOLD}Finding{BOLD:#}  {}", printable(&name)));
             for (number, one) in (1..).zip(found) {
                 let text = format!(
                     "({number}) {}",

@@ -48,6 +48,7 @@ mod operations;
 mod own_topics;
 mod placement;
 mod process;
+mod producer_epochs;
 mod program;
 mod scratch;
 mod shell;

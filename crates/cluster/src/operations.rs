@@ -241,7 +241,7 @@ fn is_passing(error: &ProbeError) -> bool {
     }
 }
 
-async fn becomes(deadline: Instant, holds: impl Fn() -> bool) -> bool {
+pub(crate) async fn becomes(deadline: Instant, holds: impl Fn() -> bool) -> bool {
     while !holds() {
         if Instant::now() >= deadline {
             return false;

@@ -14,6 +14,10 @@ pub const PROCESSES: &str = "processes";
 /// The header field that identifies the history from which this one was shrunk.
 pub const SHRUNK_FROM: &str = "shrunk_from";
 
+/// By up to how many milliseconds timestamps lie in the past if the plan has `client.varied_records`. That is half of the day after which
+/// a broker forgets a producer by default.
+pub const VARIED_PAST_MS: u32 = 12 * 3_600_000;
+
 /// The field of a header that tells how many bytes of a torn last line were left out when the history was written again.
 pub(crate) const TORN: &str = "torn";
 

@@ -64,7 +64,7 @@ pub use event::{
 pub use extras::ExtraCache;
 pub use fault::{FaultDomain, FaultKind, FaultType, may_take_data};
 pub use formats::{FileFormat, Format};
-pub use header::{FORMAT, Header, PROCESSES, SHRUNK_FROM};
+pub use header::{FORMAT, Header, PROCESSES, SHRUNK_FROM, VARIED_PAST_MS};
 pub use intern::{KeyId, ValueId};
 pub use jsonl::ReadOptions;
 pub use lines::LINE_BYTES_MAX;

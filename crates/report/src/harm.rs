@@ -19,6 +19,8 @@ use std::collections::BTreeMap;
 pub const FINDING: &str = "finding";
 /// The field of an example that holds the [`Harm`] of its finding.
 pub const HARM: &str = "harm";
+/// The field of an example that holds the error which brokers logged meanwhile, as `CLASS in PLACE`.
+pub const LOGGED: &str = "logged";
 
 /// What one finding did, counted over all its cases.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -129,6 +129,7 @@ fn settings_of(plan: &RunPlan) -> Settings {
         mixed_protocols: Some(client.mixed_protocols),
         member_size: client.member_size,
         destructive_admin: Some(worker.destructive_admin),
+        producer_epoch: worker.producer_epoch,
         budget: Some(plan.budgets.iter().map(budget).collect()),
         partitions: topic.sets(Inherited::Partitions).then_some(topic.partitions),
         like_topic: topic.like.clone(),

@@ -17,7 +17,7 @@ use perjury_worker::driver::ClientDriver;
 use perjury_worker::observe::{self, CurrentFault};
 use perjury_worker::pacing::StartLine;
 use perjury_worker::recorder::{Draft, Recorder, RecorderError};
-use perjury_worker::session::Shared;
+use perjury_worker::session::{SessionError, Shared};
 use perjury_worker::witness::Witness;
 use perjury_worker::workloads::FinalPhase;
 use perjury_worker::{nemesis, recovery, tiers, workloads};
@@ -50,6 +50,8 @@ struct Common<'a> {
     /// Cancelled when the first main phase is over, and when the faults of brokers are healed after that.
     is_over: CancellationToken,
     is_healed: CancellationToken,
+    /// Held by the run that moves the transaction coordinators.
+    coordinators: tokio::sync::Mutex<()>,
 }
 
 /// Forms the cluster unless it `is_formed`, and runs all phases. Returns why each run ended early, if it did.
@@ -67,6 +69,7 @@ pub(crate) async fn record(
         early: means.stop.early.child_token(),
         is_over: CancellationToken::new(),
         is_healed: CancellationToken::new(),
+        coordinators: tokio::sync::Mutex::default(),
     };
     let observers = Vec::from_iter(runs.iter().map(|run| observer(run, &common, is_formed)));
     let attending = join_all(runs.iter().map(|run| async {
@@ -222,6 +225,12 @@ async fn set_up(
     recorder.record(Draft::note(Observation::Configuration(cluster.driver().describe())))?;
     if plan.lasting_topic().is_none() {
         create_topics(plan, cluster, console).await?;
+    }
+    if let Some(epoch) = plan.worker.producer_epoch {
+        let ids = plan.worker.workload.transactional_ids(&plan.worker);
+        let _alone = common.coordinators.lock().await;
+        cluster.raise_producer_epochs(&ids, epoch).await.map_err(SessionError::ProducerEpoch)?;
+        console.print(&format!("epochs  the transactional ids begin at {epoch}"));
     }
     let shared = shared(plan, cluster, recorder, console);
     // The witness numbers the clients' ids, and quotas may depend on one that the user has set.

@@ -402,18 +402,16 @@ impl RunPlan {
         }
         self.validate_maintenance()?;
         self.validate_tiers()?;
-        if self.worker.client.varied_records && self.forgets_producers_of_varied_records() {
-            return Err("--varied-records needs a producer.id.expiration.ms above 12 hours: a broker forgets a producer by the timestamps of its records".into());
-        }
+        self.validate_producer_epoch()?;
         self.worker.validate()
     }
 
-    /// Whether its brokers are set to expire producer ids within the age of the oldest varied records.
-    #[must_use]
-    pub fn forgets_producers_of_varied_records(&self) -> bool {
-        let kept = self.cluster.settings.expose().get("producer.id.expiration.ms");
-        kept.and_then(|ms| ms.parse::<u32>().ok())
-            .is_some_and(|ms| ms <= perjury_worker::varied::PAST_MS)
+    fn validate_producer_epoch(&self) -> Result<(), String> {
+        let can_move_coordinators = self.cluster.driver == "kafka" && self.cluster.nodes > 1;
+        if self.worker.producer_epoch.is_some() && !can_move_coordinators {
+            return Err("--producer-epoch writes to Kafka's transaction log and moves its leaders: give --cluster kafka with two nodes or more".into());
+        }
+        Ok(())
     }
 
     fn validate_maintenance(&self) -> Result<(), String> {

@@ -131,6 +131,20 @@ impl Settings {
         Ok((plan, settings))
     }
 
+    fn schedule_faults(&self, worker: &mut WorkerPlan) -> Result<(), String> {
+        match &self.schedule {
+            None if self.upgrade_to.is_some() => worker.schedule_around_upgrade(),
+            None => worker.schedule_faults(),
+            Some(_) if self.nemesis.is_some() => return Err(instead_of("nemesis")),
+            Some(_) if self.target.is_some() => return Err(instead_of("target")),
+            Some(sentences) => {
+                worker
+                    .follow(schedule::parse(sentences).map_err(|why| format!("schedule: {why}"))?);
+            }
+        }
+        Ok(())
+    }
+
     fn plan(&self, driver: &str, seed: u64) -> Result<RunPlan, String> {
         let usual = Duration::from_secs(if self.upgrade_to.is_some() { 90 } else { 30 });
         let time_limit = self.time_limit.map_or(usual, |span| span.0);
@@ -156,6 +170,7 @@ impl Settings {
             key_dist: self.key_dist,
             transactions: self.transactions == Some(true),
             destructive_admin: self.destructive_admin == Some(true),
+            producer_epoch: self.producer_epoch,
             transaction_mix: self.transaction_mix()?,
             time_limit_ms: Span(time_limit).millis(),
             recovery_limit_ms: millis(self.recovery_time_limit, timing.recovery),
@@ -177,16 +192,7 @@ impl Settings {
             worker.recovery_limit_ms =
                 worker.recovery_limit_ms.max(perjury_worker::recovery::timeouts_ms(&worker));
         }
-        match &self.schedule {
-            None if self.upgrade_to.is_some() => worker.schedule_around_upgrade(),
-            None => worker.schedule_faults(),
-            Some(_) if self.nemesis.is_some() => return Err(instead_of("nemesis")),
-            Some(_) if self.target.is_some() => return Err(instead_of("target")),
-            Some(sentences) => {
-                worker
-                    .follow(schedule::parse(sentences).map_err(|why| format!("schedule: {why}"))?);
-            }
-        }
+        self.schedule_faults(&mut worker)?;
         let (name, fail_fast) = (String::new(), self.fail_fast == Some(true));
         Ok(RunPlan {
             application: None,

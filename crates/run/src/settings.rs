@@ -244,9 +244,12 @@ pub struct Settings {
     /// Pad what the coordinator stores about each member of the workload group, so that a few members weigh as much as hundreds.
     #[arg(long, value_name = "BYTES", help_heading = CLIENTS)]
     pub member_size: Option<u16>,
-    /// Let the workload admin also delete records up to the end of a log, shorten retention, reset a group's offsets and delete the group.
+    /// Let the workload admin also delete records up to the end of a log, shorten retention, reset and delete groups, and create topics again.
     #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLIENTS)]
     pub destructive_admin: Option<bool>,
+    /// Let transactional ids begin at this producer epoch. After 32766 their coordinator has to hand out a new producer id.
+    #[arg(long, value_name = "EPOCH", help_heading = CLIENTS)]
+    pub producer_epoch: Option<i16>,
     /// Time that the cluster must not exceed, such as gap_ms=5000. Repeatable; exceeding it is a violation.
     ///
     /// Names: gap_ms (no write is acknowledged), election_ms, recovery_ms, stuck_ms (one operation takes this long),

@@ -97,10 +97,9 @@ mod tests {
                 "cluster = 'kafka'\ntiered_storage = true\nworkload = 'compacted'",
                 "compacted topics",
             ),
-            (
-                "cluster = 'kafka'\nvaried_records = true\ncluster_set = { 'producer.id.expiration.ms' = 90000 }",
-                "above 12 hours",
-            ),
+            ("workload = 'txn'\nproducer_epoch = 32000", "give --cluster kafka"),
+            ("cluster = 'kafka'\nproducer_epoch = 32000", "txn, exactly-once or fencing"),
+            ("cluster = 'kafka'\nworkload = 'txn'\nproducer_epoch = 32767", "between 2 and 32766"),
             ("destructive_admin = true", "only with --workload admin"),
             ("varied_records = true\nworkload = 'compacted'", "need their keys"),
             ("varied_records = true\nclient = 'java'", "only with librdkafka"),

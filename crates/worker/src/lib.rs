@@ -38,7 +38,7 @@ mod traffic;
 pub mod transaction_ops;
 pub mod transactions;
 mod validation;
-pub mod varied;
+mod varied;
 pub mod witness;
 pub mod workloads;
 

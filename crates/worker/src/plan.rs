@@ -203,9 +203,12 @@ pub struct WorkerPlan {
     /// Whether some clients of the workload `compacted` write in transactions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub transactions: bool,
-    /// Whether the workload `admin` also empties partitions, shortens retention, and resets and deletes groups.
+    /// Whether the workload `admin` also empties partitions, shortens retention, resets and deletes groups, and creates topics again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub destructive_admin: bool,
+    /// The producer epoch at which its transactional ids begin, unless that is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub producer_epoch: Option<i16>,
     /// How long transactions are, and how they end.
     #[serde(default, skip_serializing_if = "TransactionMix::is_default")]
     pub transaction_mix: TransactionMix,
@@ -405,6 +408,7 @@ pub(crate) mod tests {
             key_dist: None,
             transactions: false,
             destructive_admin: false,
+            producer_epoch: None,
             transaction_mix: TransactionMix::default(),
             time_limit_ms: 30_000,
             recovery_limit_ms: 10_000,

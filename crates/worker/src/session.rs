@@ -35,6 +35,9 @@ pub enum SessionError {
     /// The cluster does not let a share group be set up.
     #[error("the share group cannot be set up: {0}")]
     ShareGroup(String),
+    /// The transactional ids did not get the epoch of the plan.
+    #[error("the producer epochs cannot be raised: {0}")]
+    ProducerEpoch(String),
     /// A consumer call failed.
     #[error("a consumer cannot be used: {0}")]
     Consumer(#[from] AskError),

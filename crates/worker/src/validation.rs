@@ -71,6 +71,7 @@ impl WorkerPlan {
             .chain(&self.checks_of_records())
             .chain(&self.checks_of_members())
             .chain(&self.checks_of_admin())
+            .chain(&self.checks_of_epochs())
             .find(|(bad, _)| *bad)
         {
             Some((_, message)) => Err((*message).into()),
@@ -89,6 +90,19 @@ impl WorkerPlan {
             (
                 self.destructive_admin && !is_admin,
                 "--destructive-admin works only with --workload admin",
+            ),
+        ]
+    }
+
+    fn checks_of_epochs(&self) -> [(bool, &'static str); 2] {
+        [
+            (
+                self.producer_epoch.is_some() && !self.workload.is_transactional(),
+                "--producer-epoch works only with --workload txn, exactly-once or fencing",
+            ),
+            (
+                self.producer_epoch.is_some_and(|epoch| !(2..i16::MAX).contains(&epoch)),
+                "--producer-epoch must be between 2 and 32766",
             ),
         ]
     }

@@ -5,6 +5,7 @@
 //! payload's value, so a reader can compare the whole record with what was sent.
 
 use crate::payload::{self, HEADER, drawn};
+use perjury_history::VARIED_PAST_MS;
 use rand::{RngCore, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -12,9 +13,6 @@ use rand_chacha::ChaCha8Rng;
 const LARGE_BYTES: usize = 990_000;
 const LARGE_ONE_IN: u32 = 4_001;
 const HEADERS: u32 = 40;
-/// A broker forgets a producer whose last timestamp is older than `producer.id.expiration.ms`, a day by default, and may then write a
-/// retry twice.
-pub const PAST_MS: u32 = 12 * 3_600_000;
 /// Less than the hour that Kafka accepts by default from 4.0 on (`message.timestamp.after.max.ms`).
 pub(crate) const FUTURE_MS: u32 = 30 * 60_000;
 
@@ -67,7 +65,7 @@ impl Contents {
 /// The timestamp of a record that is sent `now`, at most `future_ms` ahead.
 pub(crate) fn timestamp(value: i64, now: i64, future_ms: u32) -> i64 {
     match drawn(value, FORMS) {
-        7 => now - i64::from(drawn(value, PAST_MS)),
+        7 => now - i64::from(drawn(value, VARIED_PAST_MS)),
         8 => now + i64::from(drawn(value, future_ms)),
         _ => now,
     }
@@ -150,7 +148,7 @@ mod tests {
     #[test]
     fn timestamps_lie_on_both_sides_of_now_and_within_their_limits() {
         let all = || (0..1_000).map(|value| timestamp(value, 0, 5_000));
-        assert!((-i64::from(PAST_MS)..-3_600_000).contains(&all().min().unwrap()));
+        assert!((-i64::from(VARIED_PAST_MS)..-3_600_000).contains(&all().min().unwrap()));
         assert!((4_000..5_000).contains(&all().max().unwrap()));
     }
 }

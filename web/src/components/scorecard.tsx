@@ -54,9 +54,13 @@ interface Props {
   linked?: boolean;
 }
 
+/** What a finding has in common with the same one in other runs. */
+function nameOf({ signature, anomaly, logged }: Scorecard["findings"][number]): string {
+  return `${signature ?? anomaly}${logged ? ` (${logged})` : ""}`;
+}
+
 /** A row for each finding, so that versions are compared by their bugs. */
 function Findings({ cards, linked }: Props) {
-  const nameOf = (one: Scorecard["findings"][number]): string => one.signature ?? one.anomaly;
   return (
     <>
       {[...new Set(cards.flatMap((card) => card.findings.map(nameOf)))].map((name) => (
@@ -153,7 +157,7 @@ export function Grounds({ card, linked = false }: { card: Scorecard; linked?: bo
   return (
     <div class="grounds">
       {card.findings.map((breach) => (
-        <div key={breach.signature ?? breach.anomaly} class="answer tone-bad">
+        <div key={nameOf(breach)} class="answer tone-bad">
           <strong>{capital(breach.harm ?? breach.title)}</strong>
           <dl class="lines">
             <Line label="Cause">{breach.cause}</Line>

@@ -26,6 +26,9 @@ pub struct Breach {
     /// The signature of its finding.
     #[serde(default)]
     pub signature: Option<String>,
+    /// The error that brokers logged meanwhile. It tells findings apart that have the same signature and no cause.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub logged: Option<String>,
     /// The published bug that has this cause: whose it is, its link and the remedy.
     #[serde(default)]
     pub published: Option<String>,
@@ -61,7 +64,7 @@ impl Repetition {
             .outcomes()
             .find(|(turn, one)| turn.round.is_some() && one.findings.contains(finding))?;
         Some(match audit.repetition_of(turn).and_then(|again| again.outcome.as_ref()) {
-            Some(one) if one.findings.iter().any(|other| other.signature == finding.signature) => {
+            Some(one) if one.findings.iter().any(|other| other.name() == finding.name()) => {
                 Repetition::Showed
             }
             Some(one) if one.inconclusive.is_none() => Repetition::DidNotShow,
@@ -87,6 +90,14 @@ impl Repetition {
 }
 
 impl Breach {
+    /// What it has in common with the same finding in other runs.
+    pub(super) fn name(&self) -> String {
+        let signature = self.signature.as_ref().unwrap_or(&self.anomaly);
+        self.logged
+            .as_ref()
+            .map_or_else(|| signature.clone(), |error| format!("{signature} ({error})"))
+    }
+
     /// Its title, and who is at fault.
     #[must_use]
     pub fn heading(&self) -> String {

@@ -1,8 +1,8 @@
 //! When an audit of Apache Kafka draws what clusters meet in production.
 
 use super::settings::{DEFAULT, Values, has_failed};
-use super::table::LATER_FAULTS;
-use super::{Audit, Turn, rounds, tiers};
+use super::table::{LATER_FAULTS, VARIABLES};
+use super::{Audit, TIME_LIMIT, Turn, rounds, tiers};
 use perjury_run::{ClusterPlan, Promise, REMOTE_STORAGE};
 use perjury_worker::plan::{Action, FaultKind};
 
@@ -15,6 +15,14 @@ impl Audit {
     /// Whether it is of Apache Kafka, and each workload has had a turn. Until then its time goes into the promises that every cluster makes.
     pub(super) fn is_in_later_rounds(&self) -> bool {
         self.starts_kafka() && rounds::waiting(self) == 0
+    }
+
+    /// Whether the later rounds have begun, and no cluster has had their settings. An audit with little time left forms none for that.
+    pub(super) fn awaits_later_cluster(&self) -> bool {
+        let mut settings = VARIABLES.iter().filter(|one| one.is_later() && one.is_of_brokers());
+        self.is_in_later_rounds()
+            && u128::from(self.left_ms()) > TIME_LIMIT.as_millis()
+            && !settings.any(|one| self.turns.iter().any(|turn| turn.drawn.contains_key(one.name)))
     }
 
     /// What is not left to the draw in the storage of a new cluster.

@@ -24,7 +24,7 @@ pub fn markdown(cards: &[Scorecard]) -> String {
             let cells = found
                 .into_iter()
                 .map(|one| one.map_or_else(|| "not seen".into(), |one| text(&one.heading())));
-            lines.push(line([text(name)].into_iter().chain(cells).collect()));
+            lines.push(line([text(&name)].into_iter().chain(cells).collect()));
         }
         lines.push(String::new());
     }

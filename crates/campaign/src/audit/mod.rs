@@ -415,7 +415,7 @@ impl Audit {
         let all =
             self.outcomes().flat_map(|(_, one)| one.findings.iter().chain(one.broken.values()));
         let mut known = BTreeSet::new();
-        all.filter(|one| known.insert(one.signature.as_ref().unwrap_or(&one.anomaly))).collect()
+        all.filter(|one| known.insert(one.name())).collect()
     }
 
     /// The runs of its last round whose outcomes it does not know yet.

@@ -221,6 +221,11 @@ pub(super) fn breaches(
             example: cases.examples.first().map(|example| example.sentence.clone()),
             cause: finding.cause.as_ref().map(|_| finding.why.clone()),
             signature: Some(finding.signature.clone()),
+            logged: cases
+                .examples
+                .iter()
+                .find_map(|example| Some(example.more.get(harm::LOGGED)?.as_str()?.to_owned()))
+                .filter(|_| finding.cause.is_none()),
             party: at_fault.as_ref().and_then(|one| Some(one.party?.as_str().to_owned())),
             at_fault: at_fault.map(|one| one.to_string().replace(" RUN ", &format!(" {run} "))),
             published: published.map(|bug| bug.to_string()),

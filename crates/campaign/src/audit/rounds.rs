@@ -79,7 +79,7 @@ fn repetition(audit: &Audit, earlier: &[RunPlan]) -> Option<Round> {
     });
     let due = found.filter(|(turn, plan, one)| {
         let cost = turn.planned_ms + overhead_ms(audit, plan);
-        known.insert(one.signature.clone())
+        known.insert(one.name())
             && plan.round.is_some()
             && audit.repetition_of(turn).is_none()
             && cost <= audit.left_ms() / if one.published.is_some() { 10 } else { 2 }
@@ -95,8 +95,10 @@ fn repetition(audit: &Audit, earlier: &[RunPlan]) -> Option<Round> {
 }
 
 fn exploration(audit: &Audit, last: Option<&RunPlan>, rng: &mut impl Rng) -> Option<Round> {
-    let mut kept = last.filter(|_| !is_spent(audit)).map(|plan| &plan.cluster);
-    let wants_power_loss = kept.is_none() && rng.random_ratio(1, POWER_LOSS_ONE_IN);
+    let awaits_later = audit.awaits_later_cluster();
+    let mut kept = last.filter(|_| !is_spent(audit) && !awaits_later).map(|plan| &plan.cluster);
+    let wants_power_loss =
+        kept.is_none() && rng.random_ratio(1, POWER_LOSS_ONE_IN) && !awaits_later;
     let bases = workloads(audit, wants_power_loss, rng);
     let (first, names) =
         (*bases.first()?, Vec::from_iter(bases.iter().map(|base| base.worker.workload)));

@@ -234,24 +234,18 @@ impl Scorecard {
         json!({"schema": SCORECARD_SCHEMA, "scorecards": Vec::from_iter(cards.iter().map(Scorecard::exported))})
     }
 
-    /// The signature of each finding that any of these has, with its first breach in each.
+    /// The name of each finding that any of these has, with its first breach in each.
     #[must_use]
-    pub fn findings_side_by_side(cards: &[Scorecard]) -> Vec<(&str, Vec<Option<&Breach>>)> {
-        fn name(one: &Breach) -> &str {
-            one.signature.as_ref().unwrap_or(&one.anomaly)
-        }
-        let all = BTreeSet::from_iter(cards.iter().flat_map(|card| &card.findings).map(name));
-        all.into_iter()
-            .map(|own| {
-                (
-                    own,
-                    cards
-                        .iter()
-                        .map(|card| card.findings.iter().find(|one| name(one) == own))
-                        .collect(),
-                )
-            })
-            .collect()
+    pub fn findings_side_by_side(cards: &[Scorecard]) -> Vec<(String, Vec<Option<&Breach>>)> {
+        let all =
+            BTreeSet::from_iter(cards.iter().flat_map(|card| &card.findings).map(Breach::name));
+        let in_each = |name: String| {
+            let found =
+                cards.iter().map(|card| card.findings.iter().find(|one| one.name() == name));
+            let found = found.collect();
+            (name, found)
+        };
+        all.into_iter().map(in_each).collect()
     }
 
     /// The name of each promise that any of these has, with its row in each. Audits of other releases or clients have other promises.

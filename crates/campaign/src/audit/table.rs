@@ -229,9 +229,10 @@ fn tier(plan: &mut RunPlan, _: &str) -> Option<()> {
     Some(())
 }
 
+/// A broker that expires producer ids early would forget the producers of old records, and could write these twice.
 fn vary_records(plan: &mut RunPlan, _: &str) -> Option<()> {
-    let is_open =
-        plan.worker.client.library.is_none() && !plan.forgets_producers_of_varied_records();
+    let is_open = plan.worker.client.library.is_none()
+        && !plan.cluster.settings.expose().contains_key(PRODUCER_EXPIRY);
     is_open.then(|| plan.worker.client.varied_records = true)
 }
 
@@ -256,6 +257,11 @@ fn mix_protocols(plan: &mut RunPlan, _: &str) -> Option<()> {
     is_open.then(|| client.mixed_protocols = true)
 }
 
+fn set_producer_epoch(plan: &mut RunPlan, epoch: &str) -> Option<()> {
+    (plan.cluster.nodes > 1).then(|| plan.worker.producer_epoch = epoch.parse().ok())
+}
+
+const PRODUCER_EXPIRY: &str = "producer.id.expiration.ms";
 const OFFSETS_CODEC: &str = "offsets.topic.compression.codec";
 pub(super) const BATCH_LIMIT: &str = "message.max.bytes";
 const CODECS: Words = &["gzip", "snappy", "lz4", "zstd"];
@@ -333,17 +339,19 @@ pub(super) static VARIABLES: &[Variable] = &[
     broker(REMOTE_STORAGE, &["true"]).on(On::Later).quarters(2),
     variable("log_dirs", Place::Cluster(set_log_dirs), On::Later, &["2"]),
     // The internal topics have no setting of their own for this, so they roll and are compacted.
-    broker("log.roll.ms", &["2000"]).on(On::Later).also(&["log.roll.hours"]).with(&[
-        ("log.cleaner.min.cleanable.ratio", "0.01"),
-        ("log.retention.check.interval.ms", "500"),
-    ]),
+    broker("log.roll.ms", &["2000"])
+        .on(On::Later)
+        .also(&["log.roll.hours"])
+        .with(&[("log.cleaner.min.cleanable.ratio", "0.01")]),
+    // By default no round would last until retention is applied.
+    broker("log.retention.check.interval.ms", &["500"]).on(On::Later).quarters(4),
     broker(OFFSETS_CODEC, &["1", "2", "3", "4"]).on(On::Later),
     // No client is idle for so long within a round, so only the ids of earlier rounds expire.
     broker("transactional.id.expiration.ms", &["90000"])
         .on(On::Later)
-        .also(&["producer.id.expiration.ms", "varied_records"])
+        .also(&[PRODUCER_EXPIRY, "varied_records"])
         .with(&[
-            ("producer.id.expiration.ms", "90000"),
+            (PRODUCER_EXPIRY, "90000"),
             ("producer.id.expiration.check.interval.ms", "1000"),
             ("transaction.remove.expired.transaction.cleanup.interval.ms", "1000"),
         ]),
@@ -356,6 +364,11 @@ pub(super) static VARIABLES: &[Variable] = &[
     ]),
     run("varied_records", &["true"], vary_records).on(On::Later).of(UNCOMPACTED),
     run("destructive_admin", &["true"], administer).on(On::Later).quarters(3).of(&[Admin]),
+    // An epoch rises with each new client, and under KIP-890 with each transaction. These reach the last one early and late in a round.
+    run("producer_epoch", &["32764", "32730"], set_producer_epoch)
+        .on(On::Later)
+        .quarters(2)
+        .of(TRANSACTIONAL),
     // A group can then reach the limit of a batch. Without compression it could not be stored at all.
     broker(BATCH_LIMIT, &["20000"]).on(On::Later).quarters(3).with(&[(OFFSETS_CODEC, "1")]),
     run("member_size", &["8000", "30000"], set_member_size).on(On::Later).quarters(3).of(&[Group]),

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// Places in a `plan.json`. None is a promise of the clients, such as `acks`: without it, a finding would be another.
-const OF_CLIENTS: [&str; 15] = [
+const OF_CLIENTS: [&str; 16] = [
     "/burst",
     "/client/member_size",
     "/client/mixed_protocols",
@@ -17,6 +17,7 @@ const OF_CLIENTS: [&str; 15] = [
     "/fault_settings",
     "/key_dist",
     "/poll_ratio",
+    "/producer_epoch",
     "/round",
     "/shape",
     "/transaction_mix",

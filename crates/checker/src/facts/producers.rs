@@ -18,6 +18,8 @@ pub(super) struct Producers {
     resend: bool,
     /// Whether any is known to retry, so that an error may describe only the last attempt.
     pub(super) retry: bool,
+    /// How old their records may seem when they are sent. A broker takes that for time in which the producer was idle.
+    pub(super) backdated_ms: u64,
 }
 
 /// The weakest settings among the producers of some operations.
@@ -46,6 +48,7 @@ impl Producers {
             differ: has_ids && !is_idempotent_by_default,
             resend,
             retry: config.retries > Some(0) || is_assumed,
+            backdated_ms: history.backdated_ms(),
         };
         let fields = [Field::Acks, Field::Idempotence, Field::Retries];
         for row in fields.into_iter().flat_map(|field| history.rows_that_may_say(field)) {

@@ -267,7 +267,8 @@ impl Promises {
     pub(crate) fn forgets_producers(&self) -> Option<i64> {
         // Kafka's default is two minutes.
         let tried = self.config.delivery_timeout_ms.unwrap_or(120_000);
-        Some(self.keeps_producers()).filter(|kept| kept.unsigned_abs() < tried)
+        let kept = self.keeps_producers().saturating_sub_unsigned(self.producers.backdated_ms);
+        Some(kept.max(0)).filter(|kept| kept.unsigned_abs() < tried)
     }
 
     /// For how many milliseconds brokers remember an idle producer: a day by default.

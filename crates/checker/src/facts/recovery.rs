@@ -5,6 +5,7 @@ use crate::observations::{corrupts, leaves_open};
 use crate::words;
 use perjury_history::OpError;
 use perjury_history::recovery::{CONTROL_READS_MIN, Stall, Task};
+use std::collections::BTreeMap;
 
 /// How many equal answers are a refusal throughout.
 const REFUSALS_MIN: u64 = 3;
@@ -72,7 +73,19 @@ pub(crate) fn refusal(stall: &Stall) -> Option<&str> {
     (*count == stall.tries && *count >= REFUSALS_MIN && !leaves_open(&error)).then_some(code)
 }
 
-impl Stalled<'_> {
+impl<'c> Stalled<'c> {
+    /// The error that brokers logged most often meanwhile. One that came only once may be a last echo of the faults.
+    pub(crate) fn recurring_error(&self, ctx: &'c Context<'c>) -> Option<&'c str> {
+        let (all, time) = (&ctx.around.failures.traces, |row| ctx.history.time(row));
+        let first = all.partition_point(|(row, _)| time(*row) < Some(self.stall.since));
+        let mut counts = BTreeMap::<&str, u64>::new();
+        for (_, error) in all[first..].iter().take_while(|(row, _)| *row < self.row) {
+            *counts.entry(error).or_default() += 1;
+        }
+        let recurring = counts.into_iter().filter(|(_, count)| *count > 1);
+        recurring.max_by_key(|(_, count)| *count).map(|(error, _)| error)
+    }
+
     /// What did not happen, as a sentence.
     pub(crate) fn sentence(&self) -> String {
         let Stall { task, keys, offsets, process, .. } = self.stall;

@@ -19,7 +19,7 @@ pub(crate) struct Crash {
     /// The row in which a fault damaged its disk, or in which it said that its disk was full. Kafka halts when it has no usable log directory.
     pub(crate) bad_disk: Option<usize>,
     /// The class and the place of the last stack trace that its process logged.
-    pub(crate) last_error: Option<(String, String)>,
+    pub(crate) last_error: Option<String>,
 }
 
 /// A panic, or an exception that stands for a defect of the code.
@@ -38,6 +38,8 @@ pub(crate) struct Exception {
 pub(crate) struct Failures {
     pub(crate) crashes: Vec<Crash>,
     pub(crate) exceptions: Vec<Exception>,
+    /// All stack traces in their order: the row, and the class and the place of the root cause.
+    pub(crate) traces: Vec<(usize, String)>,
     /// By node, the row of a start after which it has neither answered nor ended.
     starting: BTreeMap<i32, usize>,
     /// Those of them that the healing of a fault waited for in vain.
@@ -49,7 +51,7 @@ pub(crate) struct Failures {
     /// By node, the row in which its current process logged `ENOSPC`.
     out_of_space: BTreeMap<i32, usize>,
     /// By node, the last stack trace of its current process.
-    last_errors: BTreeMap<i32, (String, String)>,
+    last_errors: BTreeMap<i32, String>,
 }
 
 impl Recording<'_> {
@@ -81,8 +83,11 @@ impl Failures {
                 self.out_of_space
                     .extend(line.contains("No space left on device").then_some((node, row)));
                 let root = root_cause(line);
-                self.last_errors
-                    .extend(root.clone().map(|(_, class, place)| (node, (class, place))));
+                if let Some((_, class, place)) = &root {
+                    let error = format!("{class} in {place}");
+                    self.last_errors.insert(node, error.clone());
+                    self.traces.push((row, error));
+                }
                 let thrown = root.and_then(defect).or_else(|| panicked(line));
                 self.exceptions.extend(thrown.map(|(class, place)| Exception {
                     row,

@@ -4,14 +4,14 @@ use super::failures::Failures;
 use super::foreign::{Effect, ForeignFault, elects_unclean};
 use super::replicas::Nodes;
 use super::when::When;
-use super::{Op, Recording, is_client, topic_of, writes_count};
+use super::{Op, Recording, is_client, writes_count};
 use perjury_history::note::{
     FaultNote, FaultPhase, FinalReads, Observation, RunNote, RunPhase, Setting,
 };
 use perjury_history::recovery::Recovery;
 use perjury_history::witness::Testimony;
 use perjury_history::{FaultDomain, FaultType};
-use perjury_history::{Kind, MopRef, Note, OpError, Process, Scalar};
+use perjury_history::{Kind, MopRef, Note, OpError, Process};
 use perjury_report::watched::{ELECTION, OUTAGE};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -289,9 +289,10 @@ pub(crate) struct FaultTimeline {
     /// What the recorder saw once all faults were healed, with its rows.
     pub(crate) recoveries: Vec<(usize, Recovery)>,
     /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
-    deleted: BTreeMap<String, Option<usize>>,
+    pub(super) deleted: BTreeMap<String, Option<usize>>,
+    pub(super) successors: BTreeMap<String, super::topics::Successor>,
     /// Before this row clients only prepared topics and groups.
-    set_up: usize,
+    pub(super) set_up: usize,
     /// The topics that were deleted and recreated since.
     pub(crate) recreated: BTreeSet<String>,
     /// Their final ids, if the cluster reported them.
@@ -354,7 +355,7 @@ impl FaultTimeline {
         }
         all.nodes.finish();
         all.when = When::of(&all);
-        let is_asked = !all.deleted.is_empty();
+        let is_asked = !(all.deleted.is_empty() && all.successors.is_empty());
         for row in history.client_rows(|f| is_asked && writes_count(f), |kind| kind == Kind::Ok) {
             for mop in history.mops(row) {
                 if let MopRef::Send { key, .. } = mop {
@@ -441,10 +442,7 @@ impl FaultTimeline {
                 self.described.push(Described { row, topic, values });
             }
             Observation::Beginnings { offsets } => self.beginnings.push((row, offsets)),
-            Observation::TopicRecreated { topic, id } => {
-                self.new_ids.insert(topic.clone(), id);
-                self.recreated.insert(topic);
-            }
+            Observation::TopicRecreated { topic, id } => self.got_new_id(topic, id),
             _ => {}
         }
     }
@@ -467,64 +465,6 @@ impl FaultTimeline {
         if op == Op::OtherRemoval || (op == Op::DeleteRecords && !has_offsets) {
             self.unfollowed.get_or_insert(row);
         }
-    }
-
-    /// Follows topics that a client deletes and recreates.
-    fn administered(
-        &mut self,
-        row: usize,
-        op: Op,
-        (kind, error): (Kind, Option<&OpError>),
-        value: Option<&Value>,
-    ) {
-        let has_failed = kind == Kind::Fail && error.is_none_or(|error| !super::leaves_open(error));
-        let (deletes, creates) = (op == Op::DeleteTopics, op == Op::CreateTopics);
-        if !(deletes || creates) {
-            return;
-        }
-        let named = |value| ["topic", "topics", "name"].iter().find_map(|f| Value::get(value, *f));
-        let names = value.map(|value| match named(value).unwrap_or(value) {
-            Value::Array(names) => names.iter().filter_map(Value::as_str).collect(),
-            other => Vec::from_iter(other.as_str()),
-        });
-        for name in names.into_iter().flatten() {
-            if creates {
-                let is_gone = self.deleted.get(name).is_some_and(Option::is_some);
-                if is_gone && kind == Kind::Ok && row < self.set_up {
-                    // Nobody has used the old topic, so there is only the new one.
-                    self.deleted.remove(name);
-                    self.recreated.remove(name);
-                } else if self.deleted.contains_key(name) && !has_failed {
-                    self.recreated.insert(name.to_owned());
-                }
-            } else if !kind.is_completion() {
-                self.deleted.entry(name.to_owned()).or_default();
-            } else if !has_failed {
-                self.deleted.insert(name.to_owned(), Some(row));
-            } else if self.deleted.get(name) == Some(&None) {
-                self.deleted.remove(name);
-            }
-        }
-    }
-
-    /// An operation that was invoked in this row wrote to a topic-partition. If its topic had been deleted, the write recreated it
-    /// (Kafka broker configuration, `auto.create.topics.enable`).
-    fn written(&mut self, key: &Scalar, invoked: usize) {
-        let deleted = self.deleted.get(topic_of(key)).copied().flatten();
-        if deleted.is_some_and(|deleted| deleted < invoked) {
-            self.recreated.insert(topic_of(key).to_owned());
-        }
-    }
-
-    /// Whether a client deleted the topic of this topic-partition, or may have.
-    pub(crate) fn is_deleted(&self, key: &Scalar) -> bool {
-        !self.deleted.is_empty() && self.deleted.contains_key(topic_of(key))
-    }
-
-    /// Whether the topic of this topic-partition was deleted and recreated.
-    pub(crate) fn is_recreated(&self, key: &str) -> bool {
-        !self.recreated.is_empty()
-            && key.rsplit_once('-').is_some_and(|(topic, _)| self.recreated.contains(topic))
     }
 
     fn run(&mut self, i: usize, time: Option<i64>, note: RunNote) {

@@ -4,7 +4,7 @@ use super::Recording;
 use super::foreign::Effect;
 use crate::options::Budgets;
 use perjury_history::{
-    Configuration, Format, History, PROCESSES, Part, SHRUNK_FROM, Shard, formats,
+    Configuration, Format, History, PROCESSES, Part, SHRUNK_FROM, Shard, VARIED_PAST_MS, formats,
 };
 use perjury_report::catalogue::published::{JAVA, LIBRDKAFKA, System};
 use serde_json::Value;
@@ -106,6 +106,11 @@ impl Recording<'_> {
     pub(crate) fn needs_librdkafka(&self) -> bool {
         let is_given = |name: &&str| !self.header.plan["client"][*name].is_null();
         ["member_size", "mixed_protocols", "varied_records"].iter().any(is_given)
+    }
+
+    /// By up to how many milliseconds the plan puts the timestamps of records into the past.
+    pub(crate) fn backdated_ms(&self) -> u64 {
+        if self.header.plan["client"]["varied_records"] == true { VARIED_PAST_MS.into() } else { 0 }
     }
 
     /// What the plan demands as `coverage_min`.

@@ -27,6 +27,7 @@ mod printed;
 mod recording;
 mod replicas;
 mod share;
+mod topics;
 mod values;
 mod when;
 mod window;

@@ -11,6 +11,7 @@ use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::observations::Crash;
 use crate::words;
+use perjury_report::harm::LOGGED;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::BROKER_CRASH,
@@ -36,11 +37,12 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         tally.add(Case::new(ctx.at(crash.row, None), &[crash.row]).excuse(excuse), crash);
     }
     tally.told(|&Crash { row, node, exit, ref last_error, .. }| {
-        let logged = last_error.as_ref().map(|(class, place)| format!(" The last error that it logged was {class} in {place}."));
+        let logged = last_error.as_ref().map(|error| format!(" The last error that it logged was {error}."));
         let logged = logged.unwrap_or_default();
         let when = words::duration(i64::try_from(exit.at_ns).unwrap_or(i64::MAX));
         let mut example = ctx.note(None, None, [row], format!("Broker {node} went down {when} into the run ({exit}), although no fault had stopped that process.{logged}"));
         example.more.extend([("exit_code".into(), exit.code.into()), ("signal".into(), exit.signal.into())]);
+        example.more.extend(last_error.clone().map(|error| (LOGGED.into(), error.into())));
         example
     })
 }

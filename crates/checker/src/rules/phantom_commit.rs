@@ -183,9 +183,10 @@ fn example(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why) -> Exampl
         (Why::Never, None) => (None, "no member had committed".into()),
     };
     let text = format!(
-        "The coordinator returned offset {offset} of {key}{} ({}), which {why}{around}.",
+        "The coordinator returned offset {offset} of {key}{} ({}), which {why}{around}.{}",
         super::of_group(group),
         ctx.op(*row),
+        ctx.around.about_predecessor(key),
     );
     let mut example = ctx.note(Some(key), Some(offset), proof.into_iter().chain([*row]), text);
     example.fault = fault;

@@ -233,8 +233,9 @@ fn example(
     let (around, fault) = reader.map_or((String::new(), None), |row| ctx.fault_around(row));
     let who = reader.map_or_else(|| "A poll".into(), |row| crate::words::capital(&ctx.op(row)));
     let text = format!(
-        "{who} returned {}{around}, but no operation ever sent that value there.",
+        "{who} returned {}{around}, but no operation ever sent that value there.{}",
         ctx.placed(id, slot, offset),
+        ctx.around.about_predecessor(&ctx.key(id)),
     );
     let mut example = ctx.example(id, slot, offset, reader, text);
     example.fault = fault;

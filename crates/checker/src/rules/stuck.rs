@@ -15,6 +15,7 @@ use crate::facts::recovery::{Stalled, refusal, stalls};
 use crate::report::Example;
 use crate::words;
 use perjury_history::recovery::Task;
+use perjury_report::harm::LOGGED;
 
 pub(super) const PRODUCER: Rule = Rule {
     entry: &STUCK_PRODUCER,
@@ -64,7 +65,7 @@ fn detect<'c>(ctx: &'c Context<'c>, rule: Rule, task: Task) -> Cases<'c> {
     tally.told(|one| example(ctx, one))
 }
 
-fn example(ctx: &Context<'_>, one: Stalled<'_>) -> Example {
+fn example<'c>(ctx: &'c Context<'c>, one: Stalled<'c>) -> Example {
     let stall = one.stall;
     let errors = Vec::from_iter(
         stall.errors.iter().map(|(code, count)| format!("{} in {code}", words::count(*count))),
@@ -85,10 +86,13 @@ fn example(ctx: &Context<'_>, one: Stalled<'_>) -> Example {
     let new_client = stall.new_client_works.map(|works| {
         if works { "A new client worked." } else { "A new client was stuck too." }.to_owned()
     });
-    let text =
-        Vec::from_iter([Some(one.sentence()), attempts, control, new_client].into_iter().flatten())
-            .join(" ");
+    let error = one.recurring_error(ctx);
+    let logged = error.map(|error| format!("Brokers kept logging {error}."));
+    let sentences = [Some(one.sentence()), attempts, control, new_client, logged];
+    let text = Vec::from_iter(sentences.into_iter().flatten()).join(" ");
     let key = if let [only] = &stall.keys[..] { Some(only.as_str()) } else { None };
     let offset = key.and_then(|key| stall.offsets.get(key).copied());
-    lasting(ctx.note(key, offset, [one.row], text), one.ns)
+    let mut example = lasting(ctx.note(key, offset, [one.row], text), one.ns);
+    example.more.extend(error.map(|error| (LOGGED.into(), error.into())));
+    example
 }

@@ -231,6 +231,24 @@ fn a_crash_names_the_last_error_of_its_broker_and_lost_indexes_do_not_excuse_it(
     assert!(sentence.ends_with("CorruptIndexException in OffsetIndex.sanityCheck."), "{sentence}");
 }
 
+/// Recorded on 3.6.0 with `producer.id.expiration.ms=90000`.
+#[test]
+fn a_producer_of_records_with_old_timestamps_may_be_forgotten_and_write_them_twice() {
+    let duplicates = &recorded("unexplained/old-timestamps")["anomalies"]["duplicate"];
+    assert_eq!(duplicates["judgement"], "allowed", "{duplicates:#}");
+    assert!(duplicates["rule"].as_str().unwrap().contains("producer.id.expiration.ms"));
+}
+
+#[test]
+#[ignore = "starts Apache Kafka: needs java and mvn"]
+fn producers_are_fenced_beyond_their_last_epoch() {
+    let options = "-w fencing --producer-epoch 32764 --rate 100 -c 6 --time-limit 25s";
+    let mut args = Vec::from_iter(options.split_whitespace());
+    args.extend(["--schedule", "kill coordinator at 8s for 3s"]);
+    let report = run(&args);
+    assert_eq!(report["verdict"], "valid", "{report:#}");
+}
+
 #[test]
 #[ignore = "starts Apache Kafka: needs java and mvn"]
 fn varied_records_are_read_back_from_remote_storage_on_brokers_with_two_log_directories() {

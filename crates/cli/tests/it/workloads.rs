@@ -109,7 +109,53 @@ fn offsets_are_listed_by_both_clients_and_for_edge_values() {
 #[test]
 fn topics_and_groups_come_and_go_while_a_node_is_killed() {
     let args = with("admin", &["--destructive-admin", "--nemesis", "kill", "--target", "follower"]);
-    kept(5, 8, &args, |_, _| {});
+    support::kept_until(5, 8, &args, |store, _| {
+        let rows = rows(store);
+        let created = of(&rows, "ok", "create-topic");
+        let first = created.iter().find(|row| {
+            let topic = row["value"]["topic"].as_str().unwrap();
+            let is_read = |poll: &&Value| poll["value"][0][1][format!("{topic}-0")].is_array();
+            let is_fetched = |row: &&Value| row["group"] == format!("{topic}-group");
+            row["value"]["values"].is_array()
+                && of(&rows, "ok", "poll").iter().any(is_read)
+                && of(&rows, "ok", "committed").iter().any(is_fetched)
+        });
+        nothing_may_be_left_of(
+            &first.ok_or("no topic was created again and used")?["value"],
+            store,
+        );
+        Ok(())
+    });
+}
+
+/// Puts the record and the committed offset of a deleted topic into the answers about its successor.
+fn nothing_may_be_left_of(deleted: &Value, store: &std::path::Path) {
+    let key = format!("{}-0", deleted["topic"].as_str().unwrap());
+    let edited = |line: &str| {
+        let mut row: Value = line.parse().unwrap();
+        let (f, place, left) = match row["f"].as_str() {
+            Some("poll") => ("poll", format!("/value/0/1/{key}/0/1"), &deleted["values"][0]),
+            _ => ("committed", format!("/value/{key}"), &deleted["committed"][&key]),
+        };
+        if row["f"] == f
+            && let Some(answer) = row.pointer_mut(&place)
+        {
+            *answer = left.clone();
+        }
+        format!("{row}\n")
+    };
+    let history = std::fs::read_to_string(latest(store).join("history.jsonl")).unwrap();
+    let file = store.join("edited.jsonl");
+    std::fs::write(&file, String::from_iter(history.lines().map(edited))).unwrap();
+    let output = support::perjury(&["check", file.to_str().unwrap(), "-o", "json"]);
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    for anomaly in ["phantom-read", "phantom-commit"] {
+        let cases = &report["anomalies"][anomaly];
+        assert_eq!(cases["judgement"], "violation", "{anomaly}: {report:#}");
+        assert!(
+            cases["examples"][0]["sentence"].as_str().unwrap().ends_with("deleted just before.")
+        );
+    }
 }
 
 #[test]

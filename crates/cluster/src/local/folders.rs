@@ -2,6 +2,7 @@
 //! met has tested nothing.
 
 use super::LocalProcesses;
+use super::inject::blocking;
 use crate::driver::DriverError;
 use crate::environment::{folders, short_reads};
 use crate::error::about;
@@ -28,7 +29,7 @@ impl LocalProcesses {
         folders::link_store(&dir, !is_out).map_err(about(STORE))?;
         let what = format!("the remote storage of node {node}");
         Ok(if is_out {
-            self.complaint(&logs, what, "RemoteStorageException", || Ok(())).await?
+            self.complaint(&logs, what, "RemoteStorageException", || async { Ok(()) }).await?
         } else {
             self.seen(what, "linked again".to_owned(), folders::reaches_store(&dir))
         })
@@ -47,10 +48,14 @@ impl LocalProcesses {
             ("the indexes in the remote storage".to_owned(), self.logs_from_now(nodes));
         let seen = if is_on {
             // Brokers keep the indexes that they have read, so only new segments are sure to be met.
-            self.complaint(&logs, what, "CorruptIndexException", || short_reads::shorten(&dir))
-                .await
+            let shorten = || {
+                let dir = dir.clone();
+                blocking(move || short_reads::shorten(&dir))
+            };
+            self.complaint(&logs, what, "CorruptIndexException", shorten).await
         } else {
-            short_reads::restore(&dir)
+            blocking(move || short_reads::restore(&dir))
+                .await
                 .map(|count| self.seen(what, format!("{count} restored"), true))
         };
         Ok(Some(seen.map_err(about(STORE))?))
@@ -64,7 +69,9 @@ impl LocalProcesses {
         let logs = self.logs_from_now(&[node]);
         let dir = folders::hide_log_dir(&self.data_dir(node), pick).map_err(about(LOG_DIR))?;
         let what = dir.display().to_string();
-        Ok(self.complaint(&logs, what, "Stopping serving replicas in dir", || Ok(())).await?)
+        Ok(self
+            .complaint(&logs, what, "Stopping serving replicas in dir", || async { Ok(()) })
+            .await?)
     }
 
     /// A broker uses a failed directory again only after a restart (KIP-112), so this ends it.
@@ -95,12 +102,12 @@ impl LocalProcesses {
     }
 
     /// Waits for one of the nodes to log these words, and calls `meanwhile` after each look.
-    async fn complaint(
+    async fn complaint<T: Future<Output = io::Result<()>>>(
         &self,
         logs: &Logs,
         what: String,
         words: &str,
-        meanwhile: impl Fn() -> io::Result<()>,
+        meanwhile: impl Fn() -> T,
     ) -> io::Result<FaultObservation> {
         let deadline = Instant::now() + OPPORTUNITY;
         while Instant::now() < deadline {
@@ -108,7 +115,7 @@ impl LocalProcesses {
                 return Ok(self.seen(what, format!("node {node} logged \"{words}\""), true));
             }
             tokio::time::sleep(POLL).await;
-            meanwhile()?;
+            meanwhile().await?;
         }
         Ok(self.seen(what, format!("no node logged \"{words}\""), false))
     }

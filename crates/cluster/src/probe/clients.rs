@@ -81,20 +81,26 @@ impl Connection {
         Ok(self.request(&request, version, deadline).await?.error_code == 0)
     }
 
-    /// Aborts the open transaction of a transactional id that this broker coordinates, as its timeout would.
+    /// Aborts the open transaction of a transactional id that this broker coordinates, as its timeout would. Returns its producer id
+    /// and its new epoch.
     ///
     /// # Errors
     /// [`ProbeError`].
-    pub async fn fence_producer(&mut self, id: &str, deadline: Instant) -> Result<(), ProbeError> {
+    pub async fn fence_producer(
+        &mut self,
+        id: &str,
+        deadline: Instant,
+    ) -> Result<(i64, i16), ProbeError> {
         let version = self.version::<InitProducerIdRequest>(0, 2)?;
         let request = InitProducerIdRequest::default()
             .with_transactional_id(Some(TransactionalId(text(id))))
             .with_transaction_timeout_ms(10_000);
         loop {
-            let code = self.request(&request, version, deadline).await?.error_code;
+            let answer = self.request(&request, version, deadline).await?;
             // The answer while the abort is under way.
-            if code != ResponseError::ConcurrentTransactions.code() {
-                return self.check(code, None);
+            if answer.error_code != ResponseError::ConcurrentTransactions.code() {
+                self.check(answer.error_code, None)?;
+                return Ok((answer.producer_id.0, answer.producer_epoch));
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

@@ -8,6 +8,7 @@ mod advice;
 mod clients;
 mod log_dirs;
 mod offsets;
+mod produce;
 mod replicas;
 mod sasl;
 mod security;
@@ -18,6 +19,7 @@ mod wire;
 pub use admin::{AclOperation, Origin, SettingsOf};
 pub(crate) use advice::explain;
 pub use offsets::{EndOffset, GroupCommit, MAX_TIMESTAMP, StableOffsets};
+pub use produce::NewRecord;
 pub use security::{Login, Password, Security, Tls, TokenSource};
 pub(crate) use security::{Stream, open_stream};
 pub use types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError};
@@ -56,6 +58,24 @@ pub async fn api_versions(
 ) -> Result<BTreeMap<i16, (i16, i16)>, ProbeError> {
     let connection = Security::default().connect(address, Instant::now() + timeout).await?;
     Ok(connection.versions().clone())
+}
+
+/// Repeats a request that brokers refuse, as they do until they have learnt of a new topic or loaded a coordinator's state.
+///
+/// # Errors
+/// The last refusal before the `deadline`, or the first error of another kind.
+pub async fn until_accepted<T, R: Future<Output = Result<T, ProbeError>>>(
+    deadline: Instant,
+    request: impl Fn() -> R,
+) -> Result<T, ProbeError> {
+    const PAUSE: Duration = Duration::from_millis(50);
+    loop {
+        match request().await {
+            Err(ProbeError::Refused { .. }) if Instant::now() + 2 * PAUSE < deadline => {}
+            answer => return answer,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
 }
 
 /// Asks for the API versions at `address`, for at most `bound`.

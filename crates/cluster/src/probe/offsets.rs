@@ -29,6 +29,9 @@ const EARLIEST: [i64; 2] = [-2, -4];
 /// The one that asks for the record with the largest timestamp (KIP-734).
 pub const MAX_TIMESTAMP: i64 = -3;
 
+/// The type of a group's key in FindCoordinator.
+const GROUP: i8 = 0;
+
 /// Where a log ends, as its leader says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndOffset {
@@ -154,9 +157,20 @@ impl Connection {
         group: &str,
         deadline: Instant,
     ) -> Result<(NodeId, String), ProbeError> {
+        self.coordinator(GROUP, group, deadline).await
+    }
+
+    /// The same for a key of any type.
+    pub(crate) async fn coordinator(
+        &mut self,
+        key_type: i8,
+        key: &str,
+        deadline: Instant,
+    ) -> Result<(NodeId, String), ProbeError> {
         let version = self.version::<FindCoordinatorRequest>(1, 3)?;
-        let request =
-            FindCoordinatorRequest::default().with_key(StrBytes::from_string(group.to_owned()));
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(key_type)
+            .with_key(StrBytes::from_string(key.to_owned()));
         let answer = self.request(&request, version, deadline).await?;
         self.check(answer.error_code, answer.error_message.as_ref())?;
         Ok((NodeId(answer.node_id.0), format!("{}:{}", answer.host, answer.port)))

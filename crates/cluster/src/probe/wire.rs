@@ -29,6 +29,7 @@ pub struct Connection {
     pub(super) address: String,
     stream: Box<dyn Stream>,
     correlation: i32,
+    pub(super) client_id: &'static str,
     versions: BTreeMap<i16, (i16, i16)>,
 }
 
@@ -40,7 +41,13 @@ impl Connection {
         deadline: Instant,
     ) -> Result<Self, ProbeError> {
         let versions = BTreeMap::new();
-        let mut connection = Self { address: address.to_owned(), stream, correlation: 0, versions };
+        let mut connection = Self {
+            address: address.to_owned(),
+            stream,
+            correlation: 0,
+            client_id: CLIENT_ID,
+            versions,
+        };
         // Version 0 is understood by every broker and needs no negotiation (KIP-511).
         let answer = connection.request(&ApiVersionsRequest::default(), 0, deadline).await?;
         connection.check(answer.error_code, None)?;
@@ -231,7 +238,7 @@ impl Connection {
             .with_request_api_key(Q::KEY)
             .with_request_api_version(version)
             .with_correlation_id(self.correlation)
-            .with_client_id(Some(StrBytes::from_static_str(CLIENT_ID)));
+            .with_client_id(Some(StrBytes::from_static_str(self.client_id)));
         let mut body = BytesMut::new();
         header
             .encode(&mut body, Q::header_version(version))

@@ -276,6 +276,7 @@ pub(super) async fn commit(
                     offset: partition.committed_offset,
                     leader_epoch: partition.committed_leader_epoch,
                     metadata: partition.committed_metadata.as_ref().map(ToString::to_string),
+                    topic_id: image.topic_id(&topic.name),
                 };
                 commits.push(((caller.group.clone(), topic.name.to_string(), index), commit));
             }

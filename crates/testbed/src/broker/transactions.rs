@@ -231,6 +231,7 @@ pub(super) async fn commit_offsets(
                 offset: partition.committed_offset,
                 leader_epoch: partition.committed_leader_epoch,
                 metadata: partition.committed_metadata.as_ref().map(ToString::to_string),
+                topic_id: context.plane.image().topic_id(&topic.name),
             };
             commits.push((key, commit));
         }

@@ -118,6 +118,11 @@ impl Image {
         self.brokers.values().filter(|broker| !broker.fenced).count()
     }
 
+    /// The id of the topic that has this name.
+    pub(crate) fn topic_id(&self, topic: &str) -> Option<Uuid> {
+        self.topics.get(topic).map(|state| state.id)
+    }
+
     /// One partition of one topic.
     pub(crate) fn partition(&self, topic: &str, partition: i32) -> Option<&PartitionState> {
         let index = usize::try_from(partition).ok()?;

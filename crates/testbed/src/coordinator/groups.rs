@@ -279,13 +279,17 @@ impl Coordinators {
     ) -> Result<Vec<FetchedOffset>, ResponseError> {
         let shard = self.group_shard(group).await?;
         let (found, offset) = {
-            let state = shard.lock();
+            let (image, state) = (self.plane.image(), shard.lock());
             let keys = keys.unwrap_or_else(|| state.keys_of(group));
             let look = |key: OffsetKey| {
                 if stable && state.is_unstable(&key) {
                     (key, Err(ResponseError::UnstableOffsetCommit))
                 } else {
-                    let commit = state.committed(&key, &self.switches);
+                    // A node that has just restarted may not know the topic yet.
+                    let now = image.topic_id(&key.1);
+                    let commit = state
+                        .committed(&key, &self.switches)
+                        .filter(|one| one.topic_id.zip(now).is_none_or(|(then, now)| then == now));
                     (key, Ok(commit))
                 }
             };

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 use super::consumer_group::{ConsumerGroup, ConsumerGroupRecord};
 use super::membership::{Group, GroupRecord};
@@ -32,6 +33,8 @@ pub(crate) struct Commit {
     /// Of the record before it; -1 if the client did not say.
     pub(crate) leader_epoch: i32,
     pub(crate) metadata: Option<String>,
+    /// It says nothing about a later topic of the same name.
+    pub(crate) topic_id: Option<Uuid>,
 }
 
 /// What the cache holds for one key.
@@ -221,7 +224,7 @@ mod tests {
     }
 
     fn commit(offset: i64) -> Commit {
-        Commit { offset, leader_epoch: 1, metadata: Some("m".to_owned()) }
+        Commit { offset, leader_epoch: 1, metadata: Some("m".to_owned()), topic_id: None }
     }
 
     fn replay(shard: &mut GroupShard, offset: i64, transaction: Option<(i64, i16)>) {

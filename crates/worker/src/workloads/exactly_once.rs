@@ -84,6 +84,13 @@ fn processors(plan: &WorkerPlan, workers: u32) -> u32 {
     (workers / 2).min(partitions)
 }
 
+/// The transactional id of a thread that processes or feeds.
+pub(super) fn id(plan: &WorkerPlan, thread: u32) -> String {
+    let workers = plan.concurrency - observers(plan.concurrency);
+    let role = if thread < processors(plan, workers) { "processor" } else { "feeder" };
+    format!("{}-{role}-{thread}", plan.topic.topic)
+}
+
 /// Runs all threads until their time is over or `stop` is cancelled.
 pub(super) async fn main_phase(
     shared: Arc<Shared>,
@@ -109,7 +116,7 @@ pub(super) async fn main_phase(
 
 async fn feed(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), SessionError> {
     let topic = &shared.plan.topic;
-    let id = format!("{}-feeder-{}", topic.topic, turn.thread);
+    let id = id(&shared.plan, turn.thread);
     let role = transactional::writer(&shared.plan, topic, &id, &id);
     let mut stream = Stream::new(&shared.plan, turn.thread);
     let mut session = Session::with(shared.clone(), turn.thread, role)?;
@@ -146,7 +153,7 @@ async fn process(
     processors: u32,
 ) -> Result<(), SessionError> {
     let topic = &shared.plan.topic;
-    let id = format!("{}-processor-{}", topic.topic, turn.thread);
+    let id = id(&shared.plan, turn.thread);
     let group = group(&shared.plan);
     let mut role = transactional::writer(&shared.plan, topic, &id, &group);
     role.resumes = false;

@@ -6,6 +6,7 @@
 use super::stream::{Planned, Stream};
 use super::{Description, transactional};
 use crate::pacing::Pacer;
+use crate::plan::WorkerPlan;
 use crate::session::{Session, SessionError, Shared};
 use crate::transaction_ops::{End, Step};
 use std::sync::Arc;
@@ -46,10 +47,14 @@ const PAUSE_ONE_IN: u32 = 6;
 /// The mean length of a pause.
 const PAUSE: Duration = Duration::from_millis(600);
 
+/// A thread's transactional id. The last of an odd number of threads has its id alone, and is never fenced.
+pub(super) fn id(plan: &WorkerPlan, thread: u32) -> String {
+    format!("{}-{}", plan.topic.topic, thread / 2)
+}
+
 pub(super) async fn run_thread(shared: Arc<Shared>, mut turn: Pacer) -> Result<(), SessionError> {
     let topic = &shared.plan.topic;
-    // The last of an odd number of threads has its id alone, and is never fenced.
-    let id = format!("{}-{}", topic.topic, turn.thread / 2);
+    let id = id(&shared.plan, turn.thread);
     let role = transactional::writer(&shared.plan, topic, &id, &id);
     let mut stream = Stream::new(&shared.plan, turn.thread);
     let mut session = Session::with(shared.clone(), turn.thread, role)?;

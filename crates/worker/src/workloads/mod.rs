@@ -163,6 +163,18 @@ impl Workload {
         }
     }
 
+    /// The transactional ids of its main phase, if it is [transactional](Self::is_transactional).
+    pub fn transactional_ids(self, plan: &WorkerPlan) -> Vec<String> {
+        let workers = plan.concurrency - observers::observers(plan.concurrency);
+        let id = |thread: u32| match self {
+            Workload::Txn => Some(txn::id(plan, thread)),
+            Workload::Fencing => thread.is_multiple_of(2).then(|| fencing::id(plan, thread)),
+            Workload::ExactlyOnce => Some(exactly_once::id(plan, thread)),
+            _ => None,
+        };
+        (0..workers).filter_map(id).collect()
+    }
+
     /// Whether this event can come while it runs.
     pub fn has(self, event: Trigger) -> bool {
         match event {

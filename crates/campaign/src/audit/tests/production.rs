@@ -18,6 +18,9 @@ fn first_turns_and_other_clusters_get_none_of_it() {
             play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), |_, _| ());
         assert!(audit.turns[..9].iter().all(is_plain), "seed {seed}");
         assert!(audit.turns.iter().any(|turn| turn.is_tiered), "seed {seed}");
+        assert!(plans.iter().any(|plan| plan.worker.producer_epoch.is_some()), "seed {seed}");
+        let first_later = audit.turns.iter().find(|turn| !is_plain(turn)).unwrap();
+        assert_eq!(first_later.after, 0, "seed {seed}");
         for plan in plans {
             assert_eq!(plan.validate(), Ok(()), "seed {seed}");
             let later = plan.worker.schedule.iter().filter(|one| LATER_FAULTS.contains(&one.f));
@@ -53,6 +56,7 @@ fn nothing_is_drawn_that_contradicts_these_options() {
         "workload = 'group'\nmixed_protocols = true",
         "workload = 'group'\nmember_size = 9",
         "workload = 'admin'\ndestructive_admin = true",
+        "workload = 'txn'\nproducer_epoch = 9",
         "tiered_storage = false",
     ] {
         let begun = begun_as(&lasting(20), &format!("{KAFKA}\n{given}"), 1).unwrap();
@@ -129,4 +133,19 @@ fn no_replay_with_java_is_suggested_for_a_run_that_needs_librdkafka() {
     assert!(at_fault(&rows).contains("--client java"));
     rows[0]["plan"]["client"]["varied_records"] = true.into();
     assert!(at_fault(&rows).ends_with("no other client supports the options of this run"));
+}
+
+/// Both were recorded on Kafka 3.6.0: KAFKA-15511 and KAFKA-15931.
+#[test]
+fn findings_without_a_cause_are_told_apart_by_what_their_brokers_kept_logging() {
+    let of = |name, workload| breaches_in(&recording(name), workload).remove(0).0;
+    let torn = of("unexplained/unreadable-remote-segment", Workload::Queue);
+    let closed = of("unexplained/closed-transaction-index", Workload::Txn);
+    assert_eq!(torn.signature, closed.signature);
+    let (audit, _) = played("", 1, &survey(), |_, outcome| {
+        outcome.findings = vec![torn.clone(), closed.clone(), torn.clone()];
+    });
+    let logged = Vec::from_iter(scorecard(audit).findings.into_iter().filter_map(|one| one.logged));
+    let classes = Vec::from_iter(logged.iter().filter_map(|error| error.split(' ').next()));
+    assert_eq!(classes, ["CorruptIndexException", "ClosedChannelException"]);
 }

@@ -1,13 +1,14 @@
 //! What the admin adds with `--destructive-admin`: it resets the offsets of a group and deletes it, and shortens the topic's retention.
 
 use super::{Administrator, REQUEST_LIMIT};
+use crate::plan::TopicSettings;
 use crate::session::SessionError;
 use crate::workloads::stable_offsets;
 use perjury_cluster::probe::{Connection, GroupCommit, ProbeError, SettingsOf};
 use perjury_history::{F, Kind, OpError, Payload};
 use rand::Rng;
 use rand::seq::IteratorRandom;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -17,7 +18,7 @@ const DELETE_ONE_IN: u32 = 6;
 /// One reset in this many also names a partition that does not exist, so that only a part of it is refused.
 const PARTLY_REFUSED_ONE_IN: u32 = 4;
 /// How long a broker may take to name the coordinator. One that is paused must not hold up the deletions of records.
-const LOOK_UP: Duration = Duration::from_secs(1);
+pub(super) const LOOK_UP: Duration = Duration::from_secs(1);
 /// What the topic gets, unless its plan has these. It keeps them: a broker that lags behind would rightly apply them after they were lifted.
 const SHORT_RETENTION: [(&str, &str); 2] = [("segment.ms", "1000"), ("retention.ms", "10000")];
 /// In each of its turns the admin changes the next of them with a chance of one in this many.
@@ -33,7 +34,7 @@ pub(super) struct State {
 }
 
 impl Administrator {
-    fn any_address(&mut self) -> String {
+    pub(super) fn any_address(&mut self) -> String {
         self.shared.bootstrap.split(',').choose(&mut self.rng).unwrap_or_default().to_owned()
     }
 
@@ -96,17 +97,26 @@ impl Administrator {
         let missing =
             self.rng.random_ratio(1, PARTLY_REFUSED_ONE_IN).then_some((topic.partitions, 0));
         let offsets = BTreeMap::from_iter([(partition, offset)].into_iter().chain(missing));
-        let value = Value::Object(Map::from_iter([(topic.key(partition), json!(offset))]));
+        let is_stored = self.alter_offset(coordinator, group, &topic, &offsets).await?;
+        self.destructive.has_offsets |= is_stored;
+        Ok(is_stored)
+    }
+
+    /// Commits these offsets, and returns whether the first is stored. Any other is of a partition that does not exist.
+    pub(super) async fn alter_offset(
+        &mut self,
+        coordinator: &mut Connection,
+        group: &str,
+        topic: &TopicSettings,
+        offsets: &BTreeMap<i32, i64>,
+    ) -> Result<bool, SessionError> {
+        let Some((&partition, offset)) = offsets.first_key_value() else { return Ok(false) };
+        let value = json!({topic.key(partition): offset});
         let f = F::parse("alter-consumer-group-offsets");
         let asked = self.session.draft(Kind::Invoke, f, Payload::Json(value.clone()));
         let request = async {
-            let commit = GroupCommit {
-                group,
-                member: "",
-                generation: -1,
-                topic: &topic.topic,
-                offsets: &offsets,
-            };
+            let commit =
+                GroupCommit { group, member: "", generation: -1, topic: &topic.topic, offsets };
             let codes = coordinator.commit_each(commit, soon()).await.map_err(unanswered)?;
             match codes.get(&partition) {
                 Some(0) => Ok(value),
@@ -115,9 +125,7 @@ impl Administrator {
                 }
             }
         };
-        let is_stored = self.record(asked.with("group", group), request).await?;
-        self.destructive.has_offsets |= is_stored;
-        Ok(is_stored)
+        self.record(asked.with("group", group), request).await
     }
 
     /// Sometimes changes the next setting of [`SHORT_RETENTION`].
@@ -149,12 +157,12 @@ impl Administrator {
     }
 }
 
-fn soon() -> Instant {
+pub(super) fn soon() -> Instant {
     Instant::now() + REQUEST_LIMIT
 }
 
 /// Even a refusal may follow a write to the coordinator's log. Only a request that was never sent has certainly failed.
-fn unanswered(error: ProbeError) -> (Kind, OpError) {
+pub(super) fn unanswered(error: ProbeError) -> (Kind, OpError) {
     match error {
         ProbeError::Version { .. } => {
             (Kind::Fail, OpError { code: "UNSUPPORTED_VERSION".into(), message: error.to_string() })
@@ -164,6 +172,6 @@ fn unanswered(error: ProbeError) -> (Kind, OpError) {
     }
 }
 
-fn unknown(code: &str, message: String) -> (Kind, OpError) {
+pub(super) fn unknown(code: &str, message: String) -> (Kind, OpError) {
     (Kind::Info, OpError { code: code.into(), message })
 }

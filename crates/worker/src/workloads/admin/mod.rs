@@ -5,6 +5,7 @@
 //! where the log begins. All other threads do what they do in the workload `queue`.
 
 mod destructive;
+mod recreation;
 
 use super::list_offsets::ask_for_bounds;
 use super::{Description, queue, threads};
@@ -235,13 +236,22 @@ impl Administrator {
         let small = Arc::new(self.shared.with_plan(plan, Arc::default()));
         let (admin, options) = (self.admin.clone(), options());
         let asked = |partitions: i32| json!({"topic": name, "partitions": partitions});
-        let new = NewTopic::new(&name, PARTITIONS.0, TopicReplication::Fixed(replicas));
-        let request = admin.create_topics([&new], &options);
-        let value = asked(PARTITIONS.0);
-        if !self.operation("create-topic", value.clone(), request, first(value)).await? {
+        let has_predecessor = self.shared.plan.destructive_admin && self.made.is_multiple_of(2);
+        let is_created = if has_predecessor {
+            self.create_twice(&small).await?
+        } else {
+            let new = NewTopic::new(&name, PARTITIONS.0, TopicReplication::Fixed(replicas));
+            let request = admin.create_topics([&new], &options);
+            let value = asked(PARTITIONS.0);
+            self.operation("create-topic", value.clone(), request, first(value)).await?
+        };
+        if !is_created {
             return Ok(());
         }
         let mut user = Session::new(small.clone(), 0)?;
+        if has_predecessor {
+            self.fetch_old_offset(&mut user).await?;
+        }
         user.go_on_as(&self.session);
         self.use_topic(&mut user, 0..PARTITIONS.0).await?;
         self.session.go_on_as(&user);
