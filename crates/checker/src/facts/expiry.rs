@@ -7,6 +7,7 @@
 use super::Context;
 use crate::observations::{
     Field, Offsets, Op, asked_offsets, has_failed, keys, listed_names, seeks, sought, topic,
+    topics_in,
 };
 use perjury_history::Claim;
 use std::ops::Range;
@@ -109,7 +110,17 @@ fn removals(ctx: &Context<'_>) -> BTreeMap<Removed, Points<(), 2>> {
         all.push((Removed::SomeGroup, row));
     }
     for &row in &ctx.observed().topic_deletions {
-        all.extend(or_any(keys(history, row)).into_iter().map(|name| (Removed::Topic(name), row)));
+        let mut named = keys(history, row);
+        if named.is_empty() {
+            named.extend(topics_in(history.json(row)).into_iter().map(str::to_owned));
+        }
+        // Nothing that the history commits can be removed with the predecessor of its topic.
+        let is_current = |name: &Option<String>| {
+            name.as_ref().is_none_or(|name| !ctx.around.is_replaced_after(name, row))
+        };
+        all.extend(
+            or_any(named).into_iter().filter(is_current).map(|name| (Removed::Topic(name), row)),
+        );
     }
     by_name(all.into_iter().filter_map(|(removed, row)| {
         let ended = history.pair(row).map_or(row, |other| other.max(row));

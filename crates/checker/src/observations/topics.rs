@@ -12,6 +12,15 @@ pub(super) struct Successor {
     id: String,
 }
 
+/// The topics that the value of a creation or a deletion names.
+pub(crate) fn topics_in(value: Option<&Value>) -> Vec<&str> {
+    let named = |value| ["topic", "topics", "name"].iter().find_map(|f| Value::get(value, *f));
+    match value.map(|value| named(value).unwrap_or(value)) {
+        Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).collect(),
+        other => Vec::from_iter(other.and_then(Value::as_str)),
+    }
+}
+
 impl FaultTimeline {
     /// Follows topics that a client deletes and recreates.
     pub(super) fn administered(
@@ -26,12 +35,7 @@ impl FaultTimeline {
         if !(deletes || creates) {
             return;
         }
-        let named = |value| ["topic", "topics", "name"].iter().find_map(|f| Value::get(value, *f));
-        let names = value.map(|value| match named(value).unwrap_or(value) {
-            Value::Array(names) => names.iter().filter_map(Value::as_str).collect(),
-            other => Vec::from_iter(other.as_str()),
-        });
-        for name in names.into_iter().flatten() {
+        for name in topics_in(value) {
             if creates {
                 let is_gone = self.deleted.get(name).is_some_and(Option::is_some);
                 let id = value.and_then(|value| value["id_on_all_brokers"].as_str());
@@ -59,7 +63,7 @@ impl FaultTimeline {
     /// (Kafka broker configuration, `auto.create.topics.enable`). If it was replaced later, both topics were used.
     pub(super) fn written(&mut self, key: &Scalar, invoked: usize) {
         let deleted = self.deleted.get(topic_of(key)).copied().flatten();
-        let is_early = self.successors.get(topic_of(key)).is_some_and(|one| invoked < one.row);
+        let is_early = self.is_replaced_after(topic_of(key), invoked);
         if is_early || deleted.is_some_and(|deleted| deleted < invoked) {
             self.recreated.insert(topic_of(key).to_owned());
         }
@@ -74,6 +78,11 @@ impl FaultTimeline {
     pub(crate) fn is_recreated(&self, key: &str) -> bool {
         !self.recreated.is_empty()
             && key.rsplit_once('-').is_some_and(|(topic, _)| self.recreated.contains(topic))
+    }
+
+    /// Whether this row is still about the predecessor of a topic.
+    pub(crate) fn is_replaced_after(&self, topic: &str, row: usize) -> bool {
+        self.successors.get(topic).is_some_and(|one| row < one.row)
     }
 
     /// The cluster reports another id for a topic than before.
