@@ -7,7 +7,7 @@
 //! was deleted with the start of the log. A leader that deletes its whole log needs no successor.
 
 use super::chain::{self, cut, elected, operation};
-use super::{Proof, record_of, slots};
+use super::{Proof, earlier, record_of, slots};
 use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
@@ -80,9 +80,13 @@ pub(super) fn prove(
                 .any(|other| last_read(other) > last_read(slot))
                 || ctx.sightings(key).span().is_some_and(|(_, last)| last < offset))
     };
-    if proof.as_ref().map_or_else(is_gone, |proof| proof.cause == cause::SERVED_UNCOMMITTED)
-        && let Some(there) = in_earlier_term(ctx, seen, (key, offset, slot))
-    {
+    let earlier = match proof.as_ref().map(|proof| proof.cause) {
+        Some(cause::ACKNOWLEDGED_EARLY) => earlier::of_acknowledged(ctx, seen, (key, offset, slot)),
+        Some(cause::SERVED_UNCOMMITTED) => earlier::of_read(ctx, seen, (key, offset, slot)),
+        None if is_gone() => earlier::of_read(ctx, seen, (key, offset, slot)),
+        _ => None,
+    };
+    if let Some(there) = earlier {
         return prove_before(ctx, seen, (key, offset, slot), there);
     }
     proof.or_else(|| {
@@ -94,25 +98,6 @@ pub(super) fn prove(
         let there = replicas.cut_off(offset)?.max(sent.unwrap_or(i64::MIN));
         prove_before(ctx, seen, (key, offset, slot), there)
     })
-}
-
-/// When a record may have been in the log of an earlier term than that of its read: it was sent before, and a replica has cut its offset
-/// off since. A consumer may hand over what it fetched long ago, so such a read shows nothing about the later leader.
-fn in_earlier_term(
-    ctx: &Context<'_>,
-    seen: &Observations,
-    (key, offset, slot): (KeyId, i64, Slot),
-) -> Option<i64> {
-    let replicas = ctx.around.nodes.of(&ctx.key(key))?;
-    let sent = ctx.history.time(ctx.index.key(key).sent_at(slot)?)?;
-    let read = ctx.history.time(seen.get(key, offset, slot).polled?)?;
-    let term = replicas.first_without(offset, sent, read)?;
-    let earlier = &replicas.terms[replicas.term_of(offset, term.time.saturating_sub(1))?];
-    let cuts = |one: &Happened| {
-        (sent..read).contains(&one.time)
-            && matches!(one.step, ReplicaStep::Truncated { to, .. } if to <= offset)
-    };
-    replicas.steps.iter().any(cuts).then_some(sent.max(earlier.time))
 }
 
 /// Proves the loss of a value that existed before this time, whenever clients saw it.

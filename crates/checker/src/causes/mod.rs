@@ -13,6 +13,7 @@ mod compaction;
 mod copies;
 mod descriptor;
 mod diagram;
+mod earlier;
 mod exceptions;
 mod faults;
 mod groups;

@@ -15,6 +15,7 @@
 
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, NONE, Slot};
+use crate::facts::removals::is_aborted;
 use crate::facts::walk::Gap;
 use perjury_history::{KeyId, Kind};
 use rustc_hash::FxHashMap;
@@ -116,7 +117,9 @@ fn collect(
         let alone = key.first_and_last(slot) == Some((place, place));
         let read = key.first_read(slot).is_some() && ctx.was_committed(key, slot);
         let (last, first, stays) = (last as usize, first as usize, alone && last != NONE && read);
-        if !stays || ctx.may_be_gone(id, slot, Some(last)) {
+        // To pass over an aborted record is right. What was wrong is the read, which `G1a` reports.
+        let was_aborted = || key.writer(slot).is_some_and(|writer| is_aborted(ctx, writer));
+        if !stays || was_aborted() || ctx.may_be_gone(id, slot, Some(last)) {
             continue;
         }
         let Some(last_invoked) = ctx.invoked(last) else { continue };

@@ -198,6 +198,7 @@ fn bugs_in_one_run_keep_their_own_causes() {
         ("coordinator-behind", &["new-coordinator-behind"]),
         ("read-after-its-power-loss", &["last-replica-lost-tail"]),
         ("power-loss-of-a-former-follower", &["last-replica-lost-tail"]),
+        ("power-loss-before-a-late-answer", &["last-replica-lost-tail"]),
         ("power-loss-before-a-deletion", &["last-replica-lost-tail"]),
         ("power-loss-two-elections-before-a-read", &["last-replica-lost-tail"]),
         ("power-loss-after-lookups", &["largest-timestamp-misplaced", "last-replica-lost-tail"]),
@@ -229,6 +230,14 @@ fn a_crash_names_the_last_error_of_its_broker_and_lost_indexes_do_not_excuse_it(
     assert_eq!((&crash["judgement"], &crash["count"]), (&"violation".into(), &1.into()));
     let sentence = crash["examples"][0]["sentence"].as_str().unwrap();
     assert!(sentence.ends_with("CorruptIndexException in OffsetIndex.sanityCheck."), "{sentence}");
+}
+
+/// Recorded on 3.6.0 with a tiered topic. One consumer received aborted records, and the others rightly passed over them.
+#[test]
+fn an_aborted_record_that_was_read_once_is_not_taken_for_a_truncated_log() {
+    let report = recorded("unexplained/aborted-records-read-once");
+    assert_eq!(report["findings"][0]["signature"], "G1a");
+    assert_eq!(count(&report, "truncated-log"), 0);
 }
 
 /// Recorded on 3.6.0 with `producer.id.expiration.ms=90000`.
