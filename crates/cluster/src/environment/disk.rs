@@ -116,7 +116,8 @@ impl Disk {
             Err(source) if source.kind() != io::ErrorKind::NotFound => {
                 Err(about(path.display())(source))
             }
-            _ => Ok(()),
+            // ext4 hands freed blocks out again only after its journal has been committed.
+            _ => Ok(nix::unistd::syncfs(File::open(&self.mount)?)?),
         }
     }
 
