@@ -6,8 +6,8 @@
 
 use super::Context;
 use crate::observations::{
-    Field, Offsets, Op, asked_offsets, has_failed, keys, listed_names, seeks, sought, topic,
-    topics_in,
+    Field, Offsets, Op, asked_offsets, deleted_topics, has_failed, keys, listed_names, seeks,
+    sought, topic,
 };
 use perjury_history::Claim;
 use std::ops::Range;
@@ -110,10 +110,7 @@ fn removals(ctx: &Context<'_>) -> BTreeMap<Removed, Points<(), 2>> {
         all.push((Removed::SomeGroup, row));
     }
     for &row in &ctx.observed().topic_deletions {
-        let mut named = keys(history, row);
-        if named.is_empty() {
-            named.extend(topics_in(history.json(row)).into_iter().map(str::to_owned));
-        }
+        let named = deleted_topics(history, row);
         // Nothing that the history commits can be removed with the predecessor of its topic.
         let is_current = |name: &Option<String>| {
             name.as_ref().is_none_or(|name| !ctx.around.is_replaced_after(name, row))

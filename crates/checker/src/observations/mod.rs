@@ -63,6 +63,6 @@ pub(crate) use printed::Dump;
 pub(crate) use recording::{Recording, read, read_share};
 pub(crate) use replicas::{Happened, Replicas, Term};
 pub(crate) use share::{Asked, Details, Division, Reply, Share, each_key, hull, locked};
-pub(crate) use topics::topics_in;
+pub(crate) use topics::deleted_topics;
 pub(crate) use values::{Offsets, TimeLookup, keys, listed_names, peeked, time_lookups, told_end};
 pub(crate) use window::{MARGIN, Window, Windows, Zones, offsets_shown};

@@ -1,7 +1,7 @@
 //! The topics that were deleted, and those that were created again under their names.
 
-use super::{FaultTimeline, Op, topic_of};
-use perjury_history::{Kind, OpError, Scalar};
+use super::{FaultTimeline, Op, keys, topic_of};
+use perjury_history::{History, Kind, OpError, Scalar};
 use serde_json::Value;
 
 /// A topic that has replaced another one. Every broker knew it before any client used it, so no stale answer can be about the old one.
@@ -13,11 +13,21 @@ pub(super) struct Successor {
 }
 
 /// The topics that the value of a creation or a deletion names.
-pub(crate) fn topics_in(value: Option<&Value>) -> Vec<&str> {
+fn topics_in(value: Option<&Value>) -> Vec<&str> {
     let named = |value| ["topic", "topics", "name"].iter().find_map(|f| Value::get(value, *f));
     match value.map(|value| named(value).unwrap_or(value)) {
         Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).collect(),
         other => Vec::from_iter(other.and_then(Value::as_str)),
+    }
+}
+
+/// The topics that this row deletes.
+pub(crate) fn deleted_topics(history: &History, row: usize) -> Vec<String> {
+    let listed = keys(history, row);
+    if listed.is_empty() {
+        topics_in(history.json(row)).into_iter().map(str::to_owned).collect()
+    } else {
+        listed
     }
 }
 
