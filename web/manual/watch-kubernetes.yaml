@@ -1,4 +1,4 @@
-# A canary. It needs the image in your registry, and a client file that has bootstrap.servers:
+# A canary. Set `image` to that of a release (see containers.md). It needs a client file that has bootstrap.servers:
 #   kubectl create secret generic perjury-watch --from-file=client.properties
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -22,6 +22,7 @@ spec:
   template:
     metadata:
       labels: { app.kubernetes.io/name: perjury-watch }
+      annotations: { prometheus.io/scrape: "true", prometheus.io/port: "9404" }
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -63,3 +64,13 @@ metadata:
 spec:
   selector: { app.kubernetes.io/name: perjury-watch }
   ports: [{ name: metrics, port: 9404 }]
+# With the Prometheus Operator, add this. The job gets the name of the service.
+# ---
+# apiVersion: monitoring.coreos.com/v1
+# kind: ServiceMonitor
+# metadata:
+#   name: perjury-watch
+# spec:
+#   selector:
+#     matchLabels: { app.kubernetes.io/name: perjury-watch }
+#   endpoints: [{ port: metrics }]

@@ -174,8 +174,12 @@ impl<'h> Subject<'h> {
     fn read(history: &'h History, share: Option<&'h Share<'h>>, asked: &Options) -> Self {
         let (history, around) = observations::read_share((history, share), asked);
         // Removing operations creates anomalies, so a shrunk history is checked only for those of the whole.
-        let options =
-            Options { rules: asked.rules.among(|name| history.may_show(name)), ..asked.clone() };
+        let is_shown = |name: &str| match around.watched.lost_topic {
+            // The offsets of a topic and its successor cannot be compared.
+            Some(_) => name == names::LOST_TOPIC,
+            None => history.may_show(name),
+        };
+        let options = Options { rules: asked.rules.among(is_shown), ..asked.clone() };
         let promises = Promises::new(&history, &around, &options).strongest();
         Subject { history, around, promises, options }
     }
@@ -259,6 +263,7 @@ impl Draft {
             coverage.reason("share-group", message);
         }
         coverage.notes.extend(asked.rules.note());
+        coverage.notes.splice(..0, around.watched.notes.iter().cloned());
         let mut report = Report {
             contract: ContractReport {
                 name: options.contract.as_str().into(),

@@ -18,6 +18,7 @@ pub(crate) const INT_NONMONOTONIC_POLL: &str = order::INT_NONMONOTONIC_POLL.name
 pub(crate) const INT_NONMONOTONIC_SEND: &str = order::INT_NONMONOTONIC_SEND.name;
 pub(crate) const INT_POLL_SKIP: &str = order::INT_POLL_SKIP.name;
 pub(crate) const LOST_HEAD: &str = durability::LOST_HEAD.name;
+pub(crate) const LOST_TOPIC: &str = durability::LOST_TOPIC.name;
 pub(crate) const LOST_LAST_VALUE: &str = durability::LOST_LAST_VALUE.name;
 pub(crate) const LOST_TAIL: &str = durability::LOST_TAIL.name;
 pub(crate) const LOST_WRITE: &str = durability::LOST_WRITE.name;

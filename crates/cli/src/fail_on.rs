@@ -31,20 +31,10 @@ enum Damage {
 impl FailOn {
     /// The exit code for a report about this subject. Known findings do not count.
     pub(crate) fn code(&self, report: &Report, known: &Known, subject: &Subject) -> ExitCode {
-        self.code_with(known.of_report(report, subject), report, |signature| {
-            !known.has(subject, signature)
-        })
-    }
-
-    /// The exit code for a report that would otherwise end with this verdict.
-    pub(crate) fn code_with(
-        &self,
-        verdict: Verdict,
-        report: &Report,
-        is_new: impl Fn(&str) -> bool,
-    ) -> ExitCode {
+        let verdict = known.of_report(report, subject);
         let logged = report.findings.iter().filter(|one| one.anomaly == BROKER_EXCEPTION.name);
-        let exceptions = logged.filter(|one| is_new(&one.signature)).map(|one| one.count).sum();
+        let exceptions =
+            logged.filter(|one| !known.has(subject, &one.signature)).map(|one| one.count).sum();
         self.code_of(verdict, report.ledger.as_ref().map(|ledger| ledger.fates), exceptions)
     }
 

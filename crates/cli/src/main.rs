@@ -12,6 +12,7 @@ mod deprecated;
 mod disk;
 mod exit;
 mod fail_on;
+mod gate;
 mod help;
 mod known;
 mod memory;

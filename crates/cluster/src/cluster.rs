@@ -53,6 +53,8 @@ pub struct ClusterOptions {
     pub ready_timeout: Duration,
     /// The tap that the driver has in its proxy, if faults fire on requests.
     pub tripwire: Option<Arc<Tripwire>>,
+    /// The addresses at which the brokers are looked for again when none of them answers.
+    pub bootstrap: Vec<String>,
 }
 
 impl Default for ClusterOptions {
@@ -62,6 +64,7 @@ impl Default for ClusterOptions {
             poll_interval: Duration::from_millis(150),
             ready_timeout: Duration::from_secs(10),
             tripwire: None,
+            bootstrap: Vec::new(),
         }
     }
 }
@@ -301,13 +304,7 @@ impl Cluster {
     }
 
     fn watch(&self) {
-        let observer = Observer::start(
-            &self.driver,
-            &self.options.probe,
-            &self.view,
-            self.options.poll_interval,
-            self.alert.clone(),
-        );
+        let observer = Observer::start(&self.driver, &self.options, &self.view, self.alert.clone());
         *self.observer.lock() = Some(observer);
     }
 

@@ -53,6 +53,9 @@ pub enum DriverError {
     /// The driver's settings are invalid.
     #[error("{0}")]
     Settings(String),
+    /// No broker of a running cluster answers.
+    #[error("{0}")]
+    Unreachable(String),
 }
 
 pub(crate) fn unsupported(fault: FaultKind, why: String) -> DriverError {

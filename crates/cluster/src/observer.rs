@@ -1,6 +1,7 @@
 //! The background watch: asks every node for its metadata a few times a second and reports changes.
 
 use crate::clock::saturating_ns;
+use crate::cluster::ClusterOptions;
 use crate::driver::Driver;
 use crate::events::{EventBus, Observation};
 use crate::node::NodeId;
@@ -72,17 +73,18 @@ pub(crate) struct Observer {
 }
 
 impl Observer {
-    /// Watches all nodes of `driver`, and brokers that join later, each every `interval`.
+    /// Watches all nodes of `driver`, and brokers that join later.
     pub(crate) fn start(
         driver: &Arc<dyn Driver>,
-        probe: &Arc<dyn MetadataProbe>,
+        options: &ClusterOptions,
         view: &SharedView,
-        interval: Duration,
         alert: Alert,
     ) -> Self {
         let (nodes, may_grow, known) =
             (driver.nodes(), driver.local_nodes().is_none(), view.clone());
-        let (driver, probe, view) = (Arc::clone(driver), Arc::clone(probe), view.clone());
+        let finding = find_brokers_again(options.clone(), driver.events().clone(), view.clone());
+        let (driver, probe, view) = (Arc::clone(driver), Arc::clone(&options.probe), view.clone());
+        let interval = options.poll_interval;
         let watch = move |node: NodeId| {
             let watch = NodeWatch {
                 node,
@@ -99,6 +101,7 @@ impl Observer {
         };
         let mut tasks = JoinSet::from_iter(nodes.iter().map(|node| watch(*node)));
         if may_grow {
+            tasks.spawn(finding);
             tasks.spawn(async move {
                 let (mut watched, mut later) = (BTreeSet::from_iter(nodes), JoinSet::new());
                 loop {
@@ -116,6 +119,22 @@ impl Observer {
     /// Ends the watch and waits for it.
     pub(crate) async fn stop(mut self) {
         self.tasks.shutdown().await;
+    }
+}
+
+/// While no broker answers, asks for their addresses as a new client would: all of them may have new ones.
+async fn find_brokers_again(options: ClusterOptions, events: EventBus, view: SharedView) {
+    for address in options.bootstrap.iter().cycle() {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        if view.with(|view| view.is_stale(events.clock().now_ns())) {
+            match options.probe.metadata(address).await {
+                Ok(metadata) => view.with(|view| view.expect_brokers(metadata.brokers)),
+                Err(ProbeError::Authentication { .. }) => {
+                    tokio::time::sleep(AFTER_REFUSED_LOGIN).await
+                }
+                Err(_) => {}
+            }
+        }
     }
 }
 

@@ -10,8 +10,6 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 const TRANSACTION_LOG: &str = "__transaction_state";
-/// The type of a transactional id's key in FindCoordinator.
-const TRANSACTION: i8 = 1;
 const LIMIT: Duration = Duration::from_secs(30);
 
 impl Cluster {
@@ -63,7 +61,7 @@ impl Cluster {
         let security = self.security();
         let request = || async {
             let mut any = security.connect(address, deadline).await?;
-            let (_, coordinator) = any.coordinator(TRANSACTION, id, deadline).await?;
+            let (_, coordinator) = any.transaction_coordinator(id, deadline).await?;
             security.connect(&coordinator, deadline).await?.fence_producer(id, deadline).await
         };
         until_accepted(deadline, request).await

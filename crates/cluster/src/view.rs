@@ -8,7 +8,7 @@
 use crate::clock::ms_between;
 use crate::events::Observation;
 use crate::node::NodeId;
-use crate::probe::{ClusterMetadata, PartitionMetadata};
+use crate::probe::{Broker, ClusterMetadata, PartitionMetadata};
 use perjury_history::note::{Election, LeaderChange};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,6 +50,8 @@ struct Pending {
 #[derive(Clone, Debug, Default)]
 pub struct ClusterView {
     views: BTreeMap<NodeId, NodeView>,
+    /// The brokers that a bootstrap address has listed since the last answer of a node.
+    expected: Vec<Broker>,
     partitions: BTreeMap<Key, PartitionView>,
     topic_ids: BTreeMap<String, String>,
     controller: Option<NodeId>,
@@ -75,6 +77,7 @@ impl ClusterView {
         if self.down.contains(&from) {
             return Vec::new();
         }
+        self.expected.clear();
         self.views.insert(from, NodeView { at_ns, metadata: metadata.clone() });
         self.views.retain(|_, view| at_ns.saturating_sub(view.at_ns) <= STALE_NS);
         let mut changes = Vec::new();
@@ -94,23 +97,39 @@ impl ClusterView {
         changes
     }
 
-    /// The merged metadata: brokers that any live node lists, and all partitions that were ever
-    /// seen, in their last known state.
+    /// Whether no node has answered lately.
+    pub(crate) fn is_stale(&self, now_ns: u64) -> bool {
+        self.views.values().all(|view| now_ns.saturating_sub(view.at_ns) > STALE_NS)
+    }
+
+    /// These addresses replace those in the nodes' last answers, until one answers again.
+    pub(crate) fn expect_brokers(&mut self, brokers: Vec<Broker>) {
+        self.expected = brokers;
+    }
+
+    /// The merged metadata: brokers that any live node lists, all partitions that were ever seen, in their last known state, and the
+    /// errors of topics that all live nodes report.
     #[must_use]
     pub fn metadata(&self) -> ClusterMetadata {
-        let mut brokers = BTreeMap::new();
+        let mut brokers =
+            BTreeMap::from_iter(self.expected.iter().map(|one| (one.id, one.clone())));
+        let errors = self.views.values().map(|view| view.metadata.topic_errors.clone());
+        let topic_errors = errors.reduce(|mut all, own| {
+            all.retain(|topic, code| own.get(topic) == Some(code));
+            all
+        });
         for view in self.views.values() {
             for broker in &view.metadata.brokers {
                 brokers.entry(broker.id).or_insert_with(|| broker.clone());
             }
         }
         ClusterMetadata {
-            cluster_id: self.views.values().find_map(|view| view.metadata.cluster_id.clone()),
+            cluster_id: self.majority(|view| view.cluster_id.clone()),
             controller: self.controller,
             brokers: brokers.into_values().collect(),
             partitions: self.partitions.values().map(|view| view.current.clone()).collect(),
             topic_ids: self.topic_ids.clone(),
-            topic_errors: BTreeMap::new(),
+            topic_errors: topic_errors.unwrap_or_default(),
         }
     }
 

@@ -33,6 +33,7 @@ pub mod recovery;
 pub mod schema;
 pub mod tiers;
 pub mod trace;
+pub mod watch;
 pub mod wellformed;
 pub mod wire;
 pub mod witness;

@@ -39,6 +39,8 @@ pub enum Task {
     Replicate,
     /// A new consumer reads a log from its start to its end.
     ReadBack,
+    /// In a watch, a transactional id commits a transaction.
+    Transaction,
 }
 
 /// A task that made no progress.
@@ -55,6 +57,9 @@ pub struct Stall {
     pub offsets: BTreeMap<String, i64>,
     /// The process that tried it last, unless it is the task of a group or of replicas.
     pub process: Option<u32>,
+    /// In a watch, the group or the transactional id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
     /// The time of its last progress, in nanoseconds of the history.
     pub since: i64,
     /// When the recorder gave up.

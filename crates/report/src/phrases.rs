@@ -11,10 +11,11 @@ use perjury_history::printed::FileAccount;
 use std::collections::BTreeMap;
 
 /// The anomalies that show records to be lost.
-pub const OF_LOSS: [&str; 6] = [
+pub const OF_LOSS: [&str; 7] = [
     "lost-write",
     "lost-tail",
     "lost-head",
+    "lost-topic",
     "lost-last-value",
     "truncated-log",
     "inconsistent-offsets",
@@ -135,8 +136,9 @@ pub fn follows(report: &Report, lead: &str, other: &str) -> bool {
 
 /// Whether acknowledged records had to stay, whoever had read them.
 fn promises_durability(report: &Report) -> bool {
-    let mut rules = report.contract.rules.iter();
-    rules.any(|rule| rule.anomaly == "lost-write" && rule.judgement == Judgement::Violation)
+    let mut broken =
+        report.contract.rules.iter().filter(|one| one.judgement == Judgement::Violation);
+    broken.any(|rule| matches!(&*rule.anomaly, "lost-write" | "lost-topic"))
 }
 
 /// Whether this anomaly is a sign of the losses in the ledger.
@@ -259,7 +261,9 @@ pub fn legal_if(report: &Report, entry: &Entry) -> &'static str {
         || broken_clause(report, entry) == Clause::StableLog
         || (was_read && OF_LOSS.contains(&entry.name));
     match entry.clause {
-        _ if !is_kafka || entry.name == "lost-head" => entry.advice(is_kafka).legal_if,
+        _ if !is_kafka || matches!(entry.name, "lost-head" | "lost-topic") => {
+            entry.advice(is_kafka).legal_if
+        }
         // Transactions need acks=all and idempotence.
         _ if rests_on_acks && is_beyond_acks => "unclean leader election",
         Clause::Once | Clause::SendOrderWithin if is_transactional => "unclean leader election",

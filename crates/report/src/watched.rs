@@ -12,22 +12,29 @@ pub const RESTART: &str = "restart";
 pub const OUTAGE: &str = "outage";
 /// Partitions got new leaders while their old one still answered.
 pub const ELECTION: &str = "election";
+/// A setting was changed so that it removes more records or promises less. It ends if the setting is changed back.
+pub const SETTING: &str = "setting";
 
 /// An election this close to a broker's absence belongs to it: a broker hands its partitions over before it stops.
 const NEAR_NS: i64 = 5_000_000_000;
 
-/// The observed faults, with such elections counted towards the cost of their absences.
+/// The observed absences and elections, with such elections counted towards the cost of their absences. A broker that stops answering
+/// while it shuts down has one absence.
 fn incidents(faults: &[FaultReport]) -> Vec<FaultReport> {
     let mut all = Vec::<FaultReport>::new();
     let mut last = BTreeMap::<_, usize>::new();
-    for one in faults.iter().filter(|one| one.target.as_deref() == Some(OBSERVED)) {
+    for one in
+        faults.iter().filter(|one| one.target.as_deref() == Some(OBSERVED) && one.f != SETTING)
+    {
+        let goes_on = |before: &FaultReport| before.f == OUTAGE && one.f == RESTART;
         let is_near = |before: &&mut FaultReport| {
-            (before.f == ELECTION) != (one.f == ELECTION)
+            ((before.f == ELECTION) != (one.f == ELECTION) || goes_on(before))
                 && before.end.is_none_or(|end| one.start <= Some(end.saturating_add(NEAR_NS)))
         };
         if let Some(before) = last.get(&one.nodes).map(|at| &mut all[*at]).filter(is_near) {
             let absence = if one.f == ELECTION { &*before } else { one };
             *before = FaultReport {
+                start: if goes_on(before) { before.start } else { absence.start },
                 longest_gap_ms: before.longest_gap_ms.max(one.longest_gap_ms),
                 ..absence.clone()
             };
@@ -39,9 +46,18 @@ fn incidents(faults: &[FaultReport]) -> Vec<FaultReport> {
     all
 }
 
+/// The settings that were weakened and not changed back, each as a clause.
+pub fn weakened(faults: &[FaultReport]) -> impl Iterator<Item = &str> {
+    faults
+        .iter()
+        .filter(|one| one.f == SETTING && one.end.is_none())
+        .filter_map(|one| one.why.as_deref())
+}
+
 /// "3 broker restarts and 2 elections observed".
 #[must_use]
 pub fn headline(faults: &[FaultReport]) -> String {
+    let settings = faults.iter().filter(|one| one.f == SETTING).count();
     let faults = incidents(faults);
     let restarts = faults.iter().filter(|one| one.f == RESTART && one.end.is_some()).count();
     let elections = faults.iter().filter(|one| one.f == ELECTION).count();
@@ -49,6 +65,7 @@ pub fn headline(faults: &[FaultReport]) -> String {
         (restarts, "broker restart"),
         (faults.len() - restarts - elections, "broker outage"),
         (elections, "election"),
+        (settings, "weakened setting"),
     ];
     let seen = all.into_iter().filter(|(n, _)| *n > 0);
     match Vec::from_iter(seen.map(|(n, name)| words::counted(n as u64, name, &format!("{name}s"))))
@@ -58,7 +75,7 @@ pub fn headline(faults: &[FaultReport]) -> String {
     }
 }
 
-/// What each absence of a broker has cost, and all elections together: a label and the rest of a sentence each.
+/// What each absence of a broker has cost, and all elections together, and the weakened settings: a label and the rest of a sentence each.
 #[must_use]
 pub fn costs(faults: &[FaultReport]) -> Vec<(String, String)> {
     let stopped = |ms: Option<u64>| {
@@ -82,5 +99,9 @@ pub fn costs(faults: &[FaultReport]) -> Vec<(String, String)> {
     let longest = elections.iter().map(|one| one.longest_gap_ms).max();
     let elections =
         longest.map(|ms| ("Elections".to_owned(), format!("{}{}", elections.len(), stopped(ms))));
-    absences.into_iter().map(absence).chain(elections).collect()
+    let settings = faults.iter().filter(|one| one.f == SETTING).map(|one| {
+        let undone = if one.end.is_some() { ", and changed back" } else { "" };
+        ("Setting".to_owned(), format!("{}{undone}", one.why.as_deref().unwrap_or_default()))
+    });
+    settings.chain(absences.into_iter().map(absence)).chain(elections).collect()
 }

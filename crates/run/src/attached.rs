@@ -14,7 +14,8 @@ use tokio::time::Instant;
 /// How long a broker may take for all questions before a run.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 const UNKNOWN_TOPIC: i16 = 3;
-const POLICY_VIOLATION: i16 = 44;
+/// The errors with which services refuse a setting: INVALID_CONFIG, INVALID_REQUEST and POLICY_VIOLATION.
+const REFUSED_SETTING: [i16; 3] = [40, 42, 44];
 
 /// A connection to the first node that accepts one.
 pub(crate) async fn connect(
@@ -76,6 +77,7 @@ pub async fn adapt(plan: &mut RunPlan, driver: &dyn Driver) -> Result<(), String
 pub(crate) fn own_topics(plan: &RunPlan) -> Option<Vec<String>> {
     let worker = &plan.worker;
     let has_coordinators = worker.workload == Workload::Group
+        || plan.watch.is_some()
         || worker.has_transactions()
         || worker
             .schedule
@@ -159,7 +161,7 @@ fn copy(
     Ok(())
 }
 
-/// The request to try after a create-topic policy has refused this one: without the settings that only hasten compaction.
+/// The request to try after the cluster has refused the settings of this one: without the settings that only hasten compaction.
 pub(crate) fn plainer(
     refused: &NewTopic,
     asked: &TopicSettings,
@@ -167,12 +169,14 @@ pub(crate) fn plainer(
 ) -> Option<NewTopic> {
     let (mut plain, asked) = (refused.clone(), asked.request().configs);
     plain.configs.retain(|name, _| name == "cleanup.policy" || asked.contains_key(name));
-    let is_policy = matches!(error, ProbeError::Refused { code: POLICY_VIOLATION, .. });
+    let is_policy =
+        matches!(error, ProbeError::Refused { code, .. } if REFUSED_SETTING.contains(code));
     (is_policy && plain != *refused).then_some(plain)
 }
 
-/// What the settings in force risk, as far as they were left to the cluster.
-pub(crate) fn risks(topic: &TopicSettings, config: &Configuration) -> Vec<String> {
+/// What the settings in force risk, as far as they were left to the cluster. A watch has warned of too few replicas by itself.
+pub(crate) fn risks(plan: &RunPlan, config: &Configuration) -> Vec<String> {
+    let (topic, is_run) = (&plan.worker.topic, plan.watch.is_none());
     let (replicas, in_sync) = (config.replication_factor.unwrap_or(0), config.min_insync_replicas);
     let (has_in_sync, has_unclean) =
         (!topic.sets(Inherited::MinInsyncReplicas), !topic.sets(Inherited::UncleanLeaderElection));
@@ -181,10 +185,11 @@ pub(crate) fn risks(topic: &TopicSettings, config: &Configuration) -> Vec<String
     let all = [
         (
             is_unknown,
-            "The cluster did not describe the topic, so its min.insync.replicas and unclean.leader.election.enable are not known. Allow DescribeConfigs on it.",
+            "The cluster did not report the topic's min.insync.replicas and unclean.leader.election.enable. If it has these settings, allow DescribeConfigs on the topic.",
         ),
         (
-            has_in_sync && replicas == 1,
+            // A service that has no such setting keeps its copies in its own way.
+            is_run && has_in_sync && replicas == 1 && in_sync.is_some(),
             "The topic has one replica: its records are unavailable while that broker is down, and lost with its disk.",
         ),
         (
@@ -192,7 +197,7 @@ pub(crate) fn risks(topic: &TopicSettings, config: &Configuration) -> Vec<String
             "The cluster gives the topic min.insync.replicas=1: once its followers lag, acks=all waits for the leader alone.",
         ),
         (
-            has_in_sync && replicas > 1 && in_sync >= Some(replicas),
+            is_run && has_in_sync && replicas > 1 && in_sync >= Some(replicas),
             "The cluster's min.insync.replicas asks for all replicas of the topic: writes with acks=all stop while any of them is down.",
         ),
         (
@@ -240,9 +245,10 @@ mod tests {
             ["cleanup.policy", "min.cleanable.dirty.ratio"].map(|name| (name.into(), "x".into())),
         );
         let error = |code| ProbeError::Refused { address: String::new(), code, message: None };
-        let plain = plainer(&refused, &asked, &error(POLICY_VIOLATION)).unwrap();
+        let plain = plainer(&refused, &asked, &error(44)).unwrap();
+        assert_eq!(plainer(&refused, &asked, &error(40)).as_ref(), Some(&plain));
         assert_eq!(Vec::from_iter(plain.configs.keys()), ["cleanup.policy", "segment.ms"]);
-        assert_eq!(plainer(&plain, &asked, &error(POLICY_VIOLATION)), None);
+        assert_eq!(plainer(&plain, &asked, &error(44)), None);
         assert_eq!(plainer(&refused, &asked, &error(29)), None);
     }
 }

@@ -152,7 +152,7 @@ pub async fn driver(
     if let Some(Login::Token(source)) = security.login.clone() {
         tokio::task::spawn_blocking(move || source()).await?.map_err(RunError::Preflight)?;
     }
-    context.probe = probe(security, context.topics.clone());
+    context.probe = probe(security, context.topics.clone(), context.answer_limit);
     let named = clients.properties.expose().iter().chain(plan.settings.expose());
     context.withheld = properties::secret_variables(named).collect();
     let settings = settings(plan)?;
@@ -198,7 +198,11 @@ pub async fn driver(
         }
         "attach" | "command" | "containers" => {
             check_compose(plan)?;
-            Ok(Arc::new(external(plan, context).await.map_err(|e| missing(&e))?))
+            let is_watched = context.answer_limit.is_some();
+            Ok(Arc::new(external(plan, context).await.map_err(|error| match error {
+                DriverError::Unreachable(why) if is_watched => RunError::Unreachable(why),
+                error => missing(&error),
+            })?))
         }
         "testbed" => {
             Ok(Arc::new(testbed::driver(options_of_testbed(plan, settings, this), context)))
@@ -230,9 +234,14 @@ async fn external(plan: &ClusterPlan, context: RunContext) -> Result<ExternalDri
     }
 }
 
-/// Asks nodes for metadata, with the clients' security.
-pub(crate) fn probe(security: Security, topics: Option<Vec<String>>) -> Arc<dyn MetadataProbe> {
-    let limit = if security.is_plain() { PROBE_LIMIT } else { SECURED_PROBE_LIMIT };
+/// Asks nodes for metadata, with the clients' security. Without a `limit` it is as quick as that allows.
+pub(crate) fn probe(
+    security: Security,
+    topics: Option<Vec<String>>,
+    limit: Option<Duration>,
+) -> Arc<dyn MetadataProbe> {
+    let limit =
+        limit.unwrap_or(if security.is_plain() { PROBE_LIMIT } else { SECURED_PROBE_LIMIT });
     Arc::new(KafkaProbe::secured(limit, security).keeping_to(topics))
 }
 
@@ -303,7 +312,8 @@ fn options_of_testbed(
 pub fn options(plan: &ClusterPlan, clients: &ClientSettings) -> Result<ClusterOptions, RunError> {
     let security =
         properties::security(clients.properties.expose()).map_err(RunError::Preflight)?;
-    let mut options = ClusterOptions { probe: probe(security, None), ..ClusterOptions::default() };
+    let mut options =
+        ClusterOptions { probe: probe(security, None, None), ..ClusterOptions::default() };
     if matches!(plan.driver.as_str(), "kafka" | "command" | "containers") {
         options.ready_timeout = SLOW_START;
     }

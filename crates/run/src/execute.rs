@@ -42,6 +42,9 @@ pub enum RunError {
     /// Something that the run needs is missing.
     #[error("{0}")]
     Preflight(String),
+    /// No broker of the cluster that is to be watched answers.
+    #[error("{0}")]
+    Unreachable(String),
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -255,7 +258,7 @@ async fn judge_all(
     began: Instant,
     Means { check_config, console, .. }: Means<'_>,
 ) -> Result<Vec<Result<Finished, RunError>>, RunError> {
-    let (bootstrap, mut results) = (cluster.driver().bootstrap_servers(), Vec::new());
+    let mut results = Vec::new();
     let recorded_ms = began.elapsed().as_millis();
     for (run, cut) in runs {
         let cut = close_history(&run.recorder, cut, console).await?;
@@ -264,8 +267,8 @@ async fn judge_all(
             finish(run.plan, run.dir.clone(), sources, cut, check_config, recorded_ms, console)
                 .await;
         if let Ok(Finished { dir, report, .. }) = &finished {
-            topics::clear(run.plan, dir, (&bootstrap, probe.as_ref()), report.verdict, console)
-                .await;
+            let bootstrap = run.plan.addresses(cluster.driver().as_ref());
+            topics::clear(run.plan, dir, (&bootstrap, probe.as_ref()), report, console).await;
         }
         results.push(finished);
     }
@@ -402,7 +405,7 @@ async fn finish(
         if report.verdict != Verdict::Invalid {
             report.notes.splice(..0, hidden_bugs(plan));
         }
-        report.notes.extend(attached::risks(&plan.worker.topic, &report.contract.config));
+        report.notes.extend(attached::risks(plan, &report.contract.config));
         let calibration = check_config.calibration.as_ref();
         report.calibration = calibration.and_then(|said| said(&plan.worker, &report.coverage));
     }

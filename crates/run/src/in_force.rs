@@ -5,6 +5,7 @@
 //! history.
 
 use crate::console::Console;
+use crate::watch::Changes;
 use perjury_cluster::probe::{Connection, Origin, ProbeError, SettingsOf};
 use perjury_history::Configuration;
 use perjury_history::note::{Observation, Setting};
@@ -36,8 +37,8 @@ pub(crate) struct InForce<'a> {
     topics: Vec<TopicSettings>,
     /// The brokers' addresses, the next one to ask first.
     addresses: Vec<&'a str>,
-    /// Whether it also asks where logs begin.
-    pub(crate) follows_retention: bool,
+    /// A watch hears of every change. It asks by itself where logs begin.
+    watched: Option<Changes<'a>>,
     /// To the broker that answered last.
     connection: Option<Connection>,
     /// By topic; those of the brokers have none.
@@ -46,17 +47,10 @@ pub(crate) struct InForce<'a> {
 
 impl<'a> InForce<'a> {
     /// Nothing is known yet.
-    pub(crate) fn new(shared: &'a Shared) -> Self {
+    pub(crate) fn new(shared: &'a Shared, watched: Option<Changes<'a>>) -> Self {
         let topics = shared.plan.workload.topics(&shared.plan);
         let addresses = shared.bootstrap.split(',').collect();
-        InForce {
-            shared,
-            topics,
-            addresses,
-            follows_retention: true,
-            connection: None,
-            known: BTreeMap::new(),
-        }
+        InForce { shared, topics, addresses, watched, connection: None, known: BTreeMap::new() }
     }
 
     /// Asks for the settings of the topics under test and of the brokers.
@@ -129,7 +123,7 @@ impl<'a> InForce<'a> {
                     self.note(Some(topic), values)?;
                 }
             }
-            if Instant::now() < due || !self.follows_retention {
+            if Instant::now() < due || self.watched.is_some() {
                 continue;
             }
             for topic in self.topics.iter().filter(|topic| self.may_shorten(&topic.topic)) {
@@ -163,7 +157,9 @@ impl<'a> InForce<'a> {
     ) -> Result<(), RecorderError> {
         if !values.is_empty() && self.known.get(&topic) != Some(&values) {
             self.known.insert(topic.clone(), values.clone());
-            self.shared.recorder.record(Draft::note(Observation::Settings { topic, values }))?;
+            let seen = Observation::Settings { topic, values: values.clone() };
+            self.shared.recorder.record(Draft::note(seen))?;
+            self.watched.iter_mut().try_for_each(|changes| changes.see(&values))?;
         }
         Ok(())
     }

@@ -262,10 +262,10 @@ async fn phases(
     let (means, Means { stop, console, .. }) = (*means, *means);
     // The faults of brokers do not wait for a run that has failed.
     let _over = common.is_over.drop_guard_ref();
-    let mut in_force = InForce::new(&shared);
+    let watched =
+        events.as_ref().map(|(watcher, _)| watcher.settings(&shared, console)).transpose()?;
+    let mut in_force = InForce::new(&shared, watched);
     in_force.record(console).await?;
-    // A watch asks that whenever it reads back.
-    in_force.follows_retention = events.is_none();
     let working = async {
         match events {
             Some((watcher, events)) => {
@@ -322,7 +322,7 @@ fn shared(
         let protocol = if security.login.is_some() { "SASL_PLAINTEXT" } else { "PLAINTEXT" };
         worker.client.properties.expose_mut().insert("security.protocol".into(), protocol.into());
     }
-    let bootstrap = proxy.unwrap_or_else(|| cluster.driver().bootstrap_servers());
+    let bootstrap = proxy.unwrap_or_else(|| plan.addresses(cluster.driver().as_ref()));
     Shared {
         security,
         client_id,

@@ -330,10 +330,25 @@ impl RunPlan {
         self.watch.as_ref()?.topic.as_deref()
     }
 
+    /// The addresses that clients begin with. During a watch brokers may get others, so those of the user come first.
+    pub(crate) fn addresses(&self, driver: &dyn perjury_cluster::Driver) -> String {
+        let (given, found) = (self.bootstrap_of_watch(), driver.bootstrap_servers());
+        let others = found.split(',').filter(|address| !given.contains(address));
+        Vec::from_iter(given.iter().copied().chain(others)).join(",")
+    }
+
+    /// The addresses that the user of a watch has given.
+    pub(crate) fn bootstrap_of_watch(&self) -> Vec<&str> {
+        let given = self.cluster.bootstrap.iter().filter(|_| self.watch.is_some());
+        given.flat_map(|all| all.split(',')).map(str::trim).filter(|one| !one.is_empty()).collect()
+    }
+
     /// What clients and cluster are configured to promise, and where each value comes from.
     pub(crate) fn configuration(&self) -> Configuration {
         let mut config = self.worker.configuration(self.cluster.fsync_before_ack());
         config.sources.extend(self.sources.clone());
+        // In a watch, only the operations with a transactional id are transactions.
+        config.transactional = config.transactional.filter(|_| self.watch.is_none());
         config
     }
 

@@ -21,6 +21,9 @@ const LONGER: (u64, u32) = (5_000, 200);
 /// How often the nodes of somebody's cluster are asked for metadata if no election has to be timed.
 const AT_EASE: Duration = Duration::from_millis(500);
 
+/// How long a broker has to be silent until a watch takes it for absent. Kafka's controller waits for nine seconds by default.
+const ABSENT: Duration = Duration::from_secs(10);
+
 /// Files, pipes and sockets that a run has open besides those of its clients; of each client; and of each for every broker.
 const DESCRIPTORS: u64 = 100;
 const DESCRIPTORS_A_CLIENT: u64 = 12;
@@ -38,7 +41,10 @@ pub(crate) async fn prepare(
     let mut options = drivers::options(&first.cluster, &first.worker.client)?;
     let topics: Option<Vec<_>> = plans.iter().map(|plan| attached::own_topics(plan)).collect();
     context.topics = topics.map(|all| Vec::from_iter(BTreeSet::from_iter(all.concat())));
-    options.probe = drivers::probe(options.probe.security(), context.topics.clone());
+    context.answer_limit = first.watch.as_ref().map(|_| ABSENT);
+    options.probe =
+        drivers::probe(options.probe.security(), context.topics.clone(), context.answer_limit);
+    options.bootstrap = first.bootstrap_of_watch().into_iter().map(str::to_owned).collect();
     if first.cluster.outlives_runs() && plans.iter().all(|plan| plan.worker.nemesis.is_empty()) {
         options.poll_interval = AT_EASE;
     }
@@ -62,7 +68,7 @@ pub(crate) async fn admit(
     other_clients: u32,
 ) -> Result<(), RunError> {
     attached::adapt(plan, driver).await.map_err(RunError::Preflight)?;
-    crate::watch::adopt_topic(plan, driver).await.map_err(RunError::Preflight)?;
+    crate::watch::adopt_topic(plan, driver).await?;
     let mut findings = Vec::new();
     // Only a new topic needs all brokers.
     if is_new && plan.lasting_topic().is_none() {

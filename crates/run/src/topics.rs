@@ -2,7 +2,7 @@
 
 use crate::console::Console;
 use crate::plan::RunPlan;
-use perjury_checker::Verdict;
+use perjury_checker::{Report, Verdict};
 use perjury_cluster::MetadataProbe;
 use perjury_store::{RunDir, RunId, Store, StoreError, write_json};
 use serde::{Deserialize, Serialize};
@@ -74,7 +74,7 @@ pub(crate) async fn clear(
     plan: &RunPlan,
     dir: &RunDir,
     (bootstrap, probe): (&str, &dyn MetadataProbe),
-    verdict: Verdict,
+    report: &Report,
     console: &dyn Console,
 ) {
     if !plan.cluster.outlives_runs() || plan.lasting_topic().is_some() {
@@ -91,17 +91,25 @@ pub(crate) async fn clear(
             break;
         }
     }
+    // A note that cannot be removed only causes a repeated message.
+    let settled = || drop(fs::remove_file(dir.path().join(FILE_NAME)));
+    let fates = report.ledger.as_ref().map(|all| all.fates).unwrap_or_default();
+    let is_open = plan.watch.is_some() && fates.lost + fates.undetermined > 0;
     let Some(topics) = topics else {
         console.print(&format!(
             "kept in the cluster, which does not answer: topics that begin with {own}"
         ));
+        // Nobody should be advised to delete what is still to be read back.
+        if is_open {
+            settled();
+        }
         return;
     };
-    // A note that cannot be removed only causes a repeated message.
-    let settled = || drop(fs::remove_file(dir.path().join(FILE_NAME)));
-    if verdict == Verdict::Invalid {
-        let left = topics.into_iter().collect::<Vec<_>>().join(", ");
-        console.print(&format!("kept in the cluster as evidence: {left}"));
+    if report.verdict == Verdict::Invalid || is_open {
+        if !topics.is_empty() {
+            let left = topics.into_iter().collect::<Vec<_>>().join(", ");
+            console.print(&format!("kept in the cluster as evidence: {left}"));
+        }
         return settled();
     }
     let mut are_gone = true;

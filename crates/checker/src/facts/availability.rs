@@ -93,7 +93,7 @@ fn felt(
         target: fault.target.clone(),
         nodes: fault.nodes.clone(),
         key: fault.key.clone(),
-        start: fault.start,
+        start: fault.began(history),
         end: if around.is_watch { fault.healed } else { end },
         witnessed: fault.witnessed,
         why: fault.why.clone(),

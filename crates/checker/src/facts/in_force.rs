@@ -103,6 +103,11 @@ impl InForce {
         all.reduce(Retention::or).unwrap_or_else(|| Retention::of(&Configuration::default()))
     }
 
+    /// What retention might delete of the topic of this key when it was first described.
+    pub(super) fn first_retention(&self, key: &str) -> Option<Retention> {
+        self.of(key).first().map(|period| period.retention)
+    }
+
     /// Whether all topics had the same retention all the time.
     pub(crate) fn retains_alike(&self) -> bool {
         let mut all = self.all().map(|period| period.retention);

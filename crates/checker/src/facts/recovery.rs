@@ -27,6 +27,10 @@ pub(crate) fn stalls<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = Stalled<'
         recovery.stalls.iter().map(move |stall| {
             let ns = ctx.around.between(stall.since, stall.until);
             let has_control = stall.control_reads >= CONTROL_READS_MIN;
+            // The limit of a watch is the operator's, and a broker that is away is what they want to hear of.
+            if ctx.around.is_watch {
+                return Stalled { row: *row, stall, ns, doubt: None };
+            }
             // The control does what a consumer does, so it shows that the cluster can.
             let doubt = if !(stall.has_worked || (has_control && matches!(stall.task, Task::Read | Task::ReadBack))) {
                 Some("It had not worked before either, so the cluster may not support or permit it.")
@@ -87,12 +91,19 @@ impl<'c> Stalled<'c> {
     }
 
     /// What did not happen, as a sentence.
-    pub(crate) fn sentence(&self) -> String {
-        let Stall { task, keys, offsets, process, .. } = self.stall;
+    pub(crate) fn sentence(&self, ctx: &Context<'_>) -> String {
+        let Stall { task, keys, offsets, process, id, .. } = self.stall;
         let (keys, long) = (words::list_some(keys, 4), words::duration(self.ns));
         let client =
             process.map_or_else(|| "a client".to_owned(), |process| format!("client {process}"));
         let what = match task {
+            Task::Group if let Some(id) = id => format!("the group {id} could not commit offsets"),
+            Task::Transaction if let Some(id) = id => {
+                format!("{id} could not commit a transaction")
+            }
+            Task::Write if ctx.around.is_watch => {
+                format!("a new producer could not write to {keys}")
+            }
             Task::Write => format!("{client} could not write to {keys}"),
             Task::Read => format!("{client} received nothing new from {keys}"),
             Task::ReadBack => {
@@ -106,7 +117,12 @@ impl<'c> Stalled<'c> {
             Task::Group => format!("the group made no progress in {keys}"),
             _ => format!("replicas of {keys} stayed out of sync"),
         };
-        format!("After all faults were healed, {what} for {long}.")
+        let when = if ctx.around.is_watch {
+            "At the end of the watch"
+        } else {
+            "After all faults were healed"
+        };
+        format!("{when}, {what} for {long}.")
     }
 }
 
@@ -116,6 +132,6 @@ pub(crate) fn open_question(ctx: &Context<'_>, has_hanging_transaction: bool) ->
     let is_blocked =
         !has_hanging_transaction && ctx.around.recoveries.iter().any(|(_, one)| one.is_blocked);
     stalls(ctx)
-        .find_map(|one| Some(format!("{} {}", one.sentence(), one.doubt?)))
+        .find_map(|one| Some(format!("{} {}", one.sentence(ctx), one.doubt?)))
         .or_else(|| is_blocked.then(|| BLOCKED.to_owned()))
 }

@@ -23,6 +23,7 @@ use crate::observations::{Effect, Fault, Field, HIGH_WATERMARK, Op, seeks, sough
 use perjury_history::{Claim, Configuration, F, History, KeyId, Kind, Process};
 use perjury_spec::moves::{RETENTION_BY_AGE, RETENTION_BY_SIZE};
 use rustc_hash::{FxHashMap, FxHashSet};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::OnceLock;
@@ -38,7 +39,7 @@ const CLOCKS_NS: i64 = 1_000_000_000;
 const MOVED_CLOCKS_NS: i64 = 24 * 3_600 * 1_000_000_000;
 
 /// What the settings of the topics allow to delete.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Retention {
     /// After how many nanoseconds a record may be deleted; never if absent.
     age: Option<i64>,
@@ -127,9 +128,13 @@ impl Retention {
         if !self.is_known {
             return "The log starts at a later offset, and the history does not say what retention its topics have.".into();
         }
+        format!("The topic has {}.", self.limits().join(" and "))
+    }
+
+    /// Such as `retention.ms=168`.
+    pub(crate) fn limits(self) -> Vec<String> {
         let age = self.age.map(|ns| format!("retention.ms={}", ns / NS_PER_MS));
-        let size = self.size.map(|size| format!("retention.bytes={size}"));
-        format!("The topic has {}.", Vec::from_iter(age.into_iter().chain(size)).join(" and "))
+        age.into_iter().chain(self.size.map(|size| format!("retention.bytes={size}"))).collect()
     }
 
     /// Whether anything may have been deleted within a history of this length, in nanoseconds. One that does not say its
@@ -548,6 +553,18 @@ fn retention(ctx: &Context<'_>, id: KeyId, slot: Slot, by: Option<usize>) -> Ret
     ctx.promises.retention_of(|| (ctx.key(id), (sent(), by.unwrap_or(usize::MAX))))
 }
 
+/// The limits that were shortened during a watch, if only they let retention delete this record by the row `by`.
+pub(super) fn shortened(ctx: &Context<'_>, id: KeyId, slot: Slot, by: usize) -> Option<Retention> {
+    let first =
+        ctx.around.is_watch.then(|| ctx.promises.in_force.first_retention(&ctx.key(id)))??;
+    let now = retention(ctx, id, slot, Some(by)).or(first);
+    let was_due =
+        first.may_delete(sent(ctx, ctx.index.key(id), slot), ctx.history.time(by), CLOCKS_NS);
+    let age = now.age.filter(|_| now.age != first.age);
+    let size = now.size.filter(|_| now.size != first.size);
+    (!was_due && age.or(size).is_some()).then_some(Retention { age, size, ..now })
+}
+
 /// When the record was written at the earliest, as far as that is known. One that is older than the history may be of any age.
 fn sent(ctx: &Context<'_>, key: &KeyIndex, slot: Slot) -> Option<i64> {
     let is_new = ctx.history.claims.states(Claim::StartedEmpty);
@@ -561,26 +578,5 @@ fn sent_from(key: &KeyIndex, slot: Slot) -> Option<usize> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn age_size_and_policy_decide_what_may_go() {
-        const HOUR: i64 = 3_600_000 * NS_PER_MS;
-        let of = |settings: &[(&str, &str)]| {
-            let mut config = Configuration::default();
-            settings.iter().for_each(|(name, value)| config.set(name, value, "test").unwrap());
-            Retention::of(&config)
-        };
-        let gone = |retention: Retention| {
-            retention.may_delete(Some(0), Some(HOUR), 0) || retention.may_shorten(1)
-        };
-        assert!(!gone(of(&[])) && !of(&[]).is_at_work(Some(200 * HOUR)), "seven days, assumed");
-        assert!(gone(of(&[("retention.ms", "4000")])));
-        assert!(!gone(of(&[("retention.ms", "-1")])));
-        assert!(gone(of(&[("retention.ms", "-1"), ("retention.bytes", "1000")])));
-        assert!(!gone(of(&[("retention.ms", "-1"), ("retention.bytes", "1000000000")])));
-        assert!(!gone(of(&[("retention.ms", "4000"), ("cleanup.policy", "compact")])));
-        assert!(gone(of(&[("cleanup.policy", "compact,delete"), ("retention.ms", "4000")])));
-    }
-}
+#[path = "retention_tests.rs"]
+mod tests;

@@ -2,9 +2,10 @@
 
 use crate::cold::Gather;
 use crate::facts::Context;
-use crate::facts::fates::Damaged;
+use crate::facts::fates::{Damaged, Proof};
 use crate::facts::promises::Promises;
 use crate::facts::questions::Question;
+use crate::facts::retention::Retention;
 use crate::ledger::{Answer, Fates};
 use crate::names;
 use crate::observations::Message;
@@ -26,12 +27,14 @@ enum Weakness {
     UncleanRequest,
     OneCopy,
     NoFsync,
+    Shortened(Retention),
 }
 
 impl Weakness {
     /// As the subject of "allows".
-    fn subject(self) -> &'static str {
-        match self {
+    fn subject(self) -> String {
+        let name = match self {
+            Weakness::Shortened(retention) => return retention.limits().join(" with "),
             Weakness::NoAcks => "acks=0",
             Weakness::LeaderAcks => "acks=1",
             Weakness::NoIdempotence => "enable.idempotence=false",
@@ -39,7 +42,8 @@ impl Weakness {
             Weakness::UncleanRequest => "a requested unclean election",
             Weakness::OneCopy => "a single in-sync replica",
             Weakness::NoFsync => "acknowledging before fsync",
-        }
+        };
+        name.to_owned()
     }
 
     /// What to set instead.
@@ -51,6 +55,7 @@ impl Weakness {
             Weakness::UncleanRequest => &["no unclean election"],
             Weakness::OneCopy => &["at least 3 replicas", "min.insync.replicas=2"],
             Weakness::NoFsync => &["flush.messages=1"],
+            Weakness::Shortened(_) => &["the former retention"],
         }
     }
 
@@ -93,7 +98,7 @@ impl Allowance {
 
     /// ", which acks=1 allows", for `all` damaged records of which the contract prohibits some if `is_violation`.
     fn clause(&self, all: u64, is_violation: bool) -> String {
-        let subjects: Vec<&str> = self.by.iter().map(|weakness| weakness.subject()).collect();
+        let subjects: Vec<String> = self.by.iter().map(|weakness| weakness.subject()).collect();
         let verb = if subjects.len() == 1 { "allows" } else { "allow" };
         match self.records {
             0 if is_violation => ", which this configuration does not allow".into(),
@@ -126,7 +131,11 @@ impl Allowances {
                 let (promises, acks) = in_force(ctx, record);
                 // A consumer receives only what every in-sync replica has, whatever the producer waited for.
                 let acks = acks.filter(|_| !record.was_read);
-                own.lost.add(1, acks.into_iter().chain(Weakness::of_logs(&promises)));
+                match record.proof {
+                    Some(Proof::Topic) => {}
+                    Some(Proof::Shortened(to)) => own.lost.add(1, [Weakness::Shortened(to)]),
+                    _ => own.lost.add(1, acks.into_iter().chain(Weakness::of_logs(&promises))),
+                }
             }
             for record in &key.duplicated {
                 let (promises, acks) = in_force(ctx, record);

@@ -350,7 +350,9 @@ pub(crate) const UNREAD: Question<(), Vec<(KeyId, String)>> =
 
 /// The topic-partitions that the final reads did not read in full, each with a phrase.
 fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
-    let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed) else {
+    let is_same_topic = ctx.around.watched.lost_topic.is_none();
+    let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed && is_same_topic)
+    else {
         return Vec::new();
     };
     // A reader that sought may have left a gap, and so may a watch, whose read continues an earlier one.

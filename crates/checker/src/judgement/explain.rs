@@ -37,6 +37,7 @@ impl SummaryWriter<'_> {
 
     fn verdict(&self, report: &Report) -> String {
         match report.verdict {
+            _ if self.around.is_watch && report.ledger.is_some() => self.of_watch(report),
             Verdict::Invalid => self.invalid_headline(report),
             Verdict::Unknown => {
                 let first = report.reason_details.first();
@@ -139,13 +140,6 @@ impl SummaryWriter<'_> {
         }
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
         let damage = self.allowances.damage(&fates);
-        if self.around.is_watch {
-            let all =
-                words::counted(fates.acknowledged, "acknowledged record", "acknowledged records");
-            parts.push(perjury_report::watched::headline(&report.availability.faults));
-            parts.extend(damage.is_empty().then(|| format!("none of {all} lost or duplicated")));
-            return [parts, damage].concat().join(" · ");
-        }
         if damage.is_empty() {
             parts.push(intact(&fates));
         }

@@ -12,6 +12,7 @@ pub(crate) mod open;
 mod story;
 pub(crate) mod values;
 mod verdict;
+mod watch;
 
 pub(crate) use contract::Judge;
 pub(crate) use verdict::{Entries, conclude};

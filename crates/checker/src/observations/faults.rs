@@ -9,10 +9,11 @@ use perjury_history::note::{
     FaultNote, FaultPhase, FinalReads, Observation, RunNote, RunPhase, Setting,
 };
 use perjury_history::recovery::Recovery;
+use perjury_history::watch::{SILENT_MS, WatchNote};
 use perjury_history::witness::Testimony;
 use perjury_history::{FaultDomain, FaultType};
 use perjury_history::{Kind, MopRef, Note, OpError, Process};
-use perjury_report::watched::{ELECTION, OUTAGE};
+use perjury_report::watched::{ELECTION, OBSERVED, OUTAGE, RESTART, SETTING};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
@@ -77,6 +78,13 @@ impl Fault {
 
     fn api_name<'h>(&self, history: &'h Recording<'_>) -> Option<&'h str> {
         history.extra(self.row)?.ext.get("api")?.as_str()
+    }
+
+    /// When it began. A watch records an outage only once the broker has been silent for a while.
+    pub(crate) fn began(&self, history: &Recording<'_>) -> Option<i64> {
+        let silent_ms =
+            history.extra(self.row).and_then(|extra| extra.ext.get(SILENT_MS)?.as_i64());
+        Some(self.start?.saturating_sub(silent_ms.unwrap_or(0).saturating_mul(1_000_000)))
     }
 
     /// The API whose requests it hit.
@@ -180,6 +188,9 @@ impl Fault {
             "pause" => "paused".to_owned(),
             OUTAGE => "unreachable".to_owned(),
             ELECTION => "demoted".to_owned(),
+            RESTART if self.target.as_deref() == Some(OBSERVED) && self.healed.is_none() => {
+                "stopped".to_owned()
+            }
             "restart" | "rolling-restart" => "restarted".to_owned(),
             "partition" | "isolate" | "isolate-leader" => "cut off from the others".to_owned(),
             "lose-indexes" => "killed and deprived of indexes".to_owned(),
@@ -191,6 +202,7 @@ impl Fault {
     /// The phrase for only some of its nodes.
     pub(crate) fn phrase_of(&self, nodes: &[i32]) -> String {
         let who = match nodes {
+            [] if self.f == SETTING => return self.why.clone().unwrap_or_default(),
             [] => return format!("the fault {} began", self.f),
             [one] => format!("broker {one} was"),
             many => format!("brokers {} were", crate::words::list(many)),
@@ -273,6 +285,7 @@ pub(crate) struct FaultTimeline {
     pub(crate) interrupted: Option<String>,
     /// Whether the history is that of a watch.
     pub(crate) is_watch: bool,
+    pub(crate) watched: super::watched::Watched,
     /// Whether the recorder says that it has finished.
     pub(crate) is_done: bool,
     /// The time spans in which the recorder itself stalled, in order.
@@ -350,8 +363,13 @@ impl FaultTimeline {
                 None => {
                     all.recoveries.extend(Recovery::at(history, i).map(|one| (i, one)));
                     all.witnessed.see(i, Testimony::at(history, i));
+                    all.watched.see(i, WatchNote::at(history, i));
                 }
             }
+        }
+        // Its records are told by their values from those of its successor.
+        if let Some(lost) = &all.watched.lost_topic {
+            all.recreated.remove(&lost.topic);
         }
         all.nodes.finish();
         all.when = When::of(&all);

@@ -3,7 +3,7 @@
 use super::Op;
 use super::values::{named, normal};
 use perjury_history::{FaultType, Maintenance};
-use perjury_report::watched::{ELECTION, OUTAGE};
+use perjury_report::watched::{ELECTION, OUTAGE, SETTING};
 use serde_json::Value;
 
 /// What a fault does to the nodes that it hits.
@@ -72,7 +72,7 @@ impl Effect {
             Ok(FaultType::ClockSkew) => Effect::MovesClocks,
             Ok(_) => Effect::Disturbs,
             Err(_) if name == OUTAGE => Effect::TakesDown,
-            Err(_) if name == ELECTION => Effect::Disturbs,
+            Err(_) if name == ELECTION || name == SETTING => Effect::Disturbs,
             Err(_) => match Maintenance::named(name) {
                 Some(Maintenance::Upgrade) => Effect::TakesDown,
                 Some(_) => Effect::Disturbs,

@@ -77,6 +77,11 @@ impl Recording<'_> {
         self.recorder == Recorder::Perjury && self.header.plan["watch"].is_object()
     }
 
+    /// Whether a watch has found its topic gone.
+    pub(crate) fn has_lost_topic(&self) -> bool {
+        self.has(|f| f.as_str() == perjury_history::watch::TOPIC_LOST)
+    }
+
     /// Whether its recorder started the brokers, and so saw how each of them ended.
     pub(crate) fn has_broker_processes(&self) -> bool {
         !self.is_watch() && self.has(|f| f.as_str() == "node-started")

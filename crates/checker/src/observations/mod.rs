@@ -29,6 +29,7 @@ mod replicas;
 mod share;
 mod topics;
 mod values;
+mod watched;
 mod when;
 mod window;
 mod witness;

@@ -40,6 +40,7 @@ mod lost_acknowledgement;
 mod lost_head;
 mod lost_last_value;
 mod lost_tail;
+mod lost_topic;
 mod lost_write;
 mod misplaced_commit;
 mod missing_outputs;
@@ -98,6 +99,7 @@ pub(crate) static RULES: &[Rule] = &[
     lost_write::RULE,
     lost_tail::RULE,
     lost_head::RULE,
+    lost_topic::RULE,
     lost_last_value::RULE,
     inconsistent_offsets::RULE,
     truncated_log::RULE,

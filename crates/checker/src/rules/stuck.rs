@@ -38,28 +38,28 @@ pub(super) const REPLICA: Rule = Rule { entry: &STUCK_REPLICA, detect: of_replic
 pub(super) const LOG: Rule = Rule { entry: &UNREADABLE_LOG, detect: of_logs, ..PRODUCER };
 
 fn of_logs<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, LOG, Task::ReadBack)
+    detect(ctx, LOG, &[Task::ReadBack])
 }
 
 fn of_producers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, PRODUCER, Task::Write)
+    detect(ctx, PRODUCER, &[Task::Write, Task::Transaction])
 }
 
 fn of_consumers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, CONSUMER, Task::Read)
+    detect(ctx, CONSUMER, &[Task::Read])
 }
 
 fn of_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, GROUP, Task::Group)
+    detect(ctx, GROUP, &[Task::Group])
 }
 
 fn of_replicas<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, REPLICA, Task::Replicate)
+    detect(ctx, REPLICA, &[Task::Replicate])
 }
 
-fn detect<'c>(ctx: &'c Context<'c>, rule: Rule, task: Task) -> Cases<'c> {
+fn detect<'c>(ctx: &'c Context<'c>, rule: Rule, tasks: &[Task]) -> Cases<'c> {
     let mut tally = Tally::new(ctx, rule);
-    for one in stalls(ctx).filter(|one| one.stall.task == task && one.doubt.is_none()) {
+    for one in stalls(ctx).filter(|one| tasks.contains(&one.stall.task) && one.doubt.is_none()) {
         tally.add(Case::new(ctx.at(one.row, None), &[one.row]), one);
     }
     tally.told(|one| example(ctx, one))
@@ -88,7 +88,7 @@ fn example<'c>(ctx: &'c Context<'c>, one: Stalled<'c>) -> Example {
     });
     let error = one.recurring_error(ctx);
     let logged = error.map(|error| format!("Brokers kept logging {error}."));
-    let sentences = [Some(one.sentence()), attempts, control, new_client, logged];
+    let sentences = [Some(one.sentence(ctx)), attempts, control, new_client, logged];
     let text = Vec::from_iter(sentences.into_iter().flatten()).join(" ");
     let key = if let [only] = &stall.keys[..] { Some(only.as_str()) } else { None };
     let offset = key.and_then(|key| stall.offsets.get(key).copied());

@@ -1,18 +1,17 @@
 //! `perjury watch`: accounts for every record while others operate a cluster.
 
 use crate::exit::usage;
-use crate::fail_on::FailOn;
+use crate::gate::Gate;
 use crate::output::{self, Output};
 use crate::progress::Meter;
 use crate::summary::Next;
 use crate::{signals, stores};
 use anyhow::Result;
 use axum::http::header::CONTENT_TYPE;
-use perjury_checker::Verdict;
-use perjury_run::watch::{Metrics, UNUSED, Wanted, Watch, Watched};
-use perjury_run::{Author, Clusters, Console, Finished, RunError, Settings, Span};
+use perjury_run::watch::{Carried, Metrics, UNUSED, Wanted, Watch, Watched};
+use perjury_run::{Author, Clusters, Console, Finished, RunError, Settings, Span, quoted};
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -26,6 +25,9 @@ pub(crate) struct Args {
     /// An existing topic that is set aside for Perjury, which then creates and deletes none.
     #[arg(long, conflicts_with_all = ["partitions", "like_topic", "replication_factor", "min_insync_replicas", "unclean_leader_election"])]
     topic: Option<String>,
+    /// Read back the records of an earlier watch that could not do so itself.
+    #[arg(long, value_name = "RUN", conflicts_with_all = ["topic", "run_length", "partitions", "like_topic", "replication_factor", "min_insync_replicas", "unclean_leader_election"])]
+    resume: Option<PathBuf>,
     /// Serve live metrics for Prometheus at HOST:PORT, or at a PORT of loopback.
     #[arg(long, value_name = "ADDRESS")]
     metrics: Option<String>,
@@ -44,7 +46,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     settings: Settings,
     #[command(flatten)]
-    fail_on: FailOn,
+    gate: Gate,
 }
 
 fn for_watch(arg: clap::Arg) -> clap::Arg {
@@ -56,7 +58,9 @@ fn for_watch(arg: clap::Arg) -> clap::Arg {
         "send_timeout" => {
             "How long a send may take; after that its outcome is unknown [default: 2m]"
         }
-        "recovery_time_limit" => "How long to wait at the end for brokers that are away",
+        "recovery_time_limit" => {
+            "How long replicas, writes and commits may take to recover at the end [default: twice --send-timeout]"
+        }
         id if UNUSED.contains(&id) => return arg.hide(true),
         _ => return arg,
     };
@@ -71,6 +75,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         topic: args.topic.clone(),
         command: args.command.clone(),
         run_length: args.run_length.0,
+        resumed: args.resume.as_deref().map(|run| resumed(run, &args.store)).transpose()?,
     };
     let plan = &wanted.plan(clusters.for_author(Author::User)).map_err(usage)?;
     // Otherwise the command would operate one cluster while another is called valid.
@@ -89,18 +94,34 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         if let Some(address) = &args.metrics {
             serve(address, metrics.clone(), console).await?;
         }
-        let watch = Watch { plan, command: &args.command, store, this, metrics, stop, console };
+        let resumed = wanted.resumed.as_ref();
+        let watch =
+            Watch { plan, command: &args.command, resumed, store, this, metrics, stop, console };
         watch.run().await.map_err(|error| match error {
-            RunError::Plan(why) | RunError::Preflight(why) => usage(why),
+            RunError::Plan(why) | RunError::Preflight(why) | RunError::Unreachable(why) => {
+                usage(why)
+            }
             error => error.into(),
         })
     })?;
-    let Finished { dir, report, unsaved, timings } = finished;
+    let Finished { dir, mut report, mut unsaved, timings } = finished;
+    let is_unread = report.ledger.as_ref().is_some_and(|all| all.fates.undetermined > 0);
+    let later = (is_unread && plan.cluster.is_found()).then(|| resuming(args, dir.path()));
+    if let Some(command) = &later {
+        report.notes.push(format!("Once the cluster is back, `{command}` reads the records back."));
+        unsaved = unsaved.or(dir.write_report(&report).err());
+        // The summary has it in a row of its own.
+        report.notes.truncate(report.notes.len() - usize::from(args.output == Output::Text));
+    }
+    let next = later
+        .map(|command| Next("Later", command))
+        .into_iter()
+        .chain(Next::of_run(dir.path(), false));
     output::print(
         args.output,
         &report,
         (&dir.history_path(), None),
-        &Next::of_run(dir.path(), false),
+        &Vec::from_iter(next),
         timings,
     )?;
     if let Some(why) = unsaved {
@@ -108,11 +129,24 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     }
     let failure = report.notes.first().filter(|_| has_command_failed);
     failure.inspect(|why| output::to_stderr(&format!("failed  {why}")));
-    Ok(args.fail_on.code_with(
-        failure.map_or(report.verdict, |_| report.verdict.and(Verdict::Unknown)),
-        &report,
-        |_| true,
-    ))
+    Ok(args.gate.code(&report, has_command_failed))
+}
+
+fn resumed(run: &Path, store: &Path) -> Result<Carried> {
+    let path = stores::located(run, store);
+    let history = if path.is_dir() { path.join("history.jsonl") } else { path };
+    Carried::all_of(&history).map_err(|why| usage(format!("--resume: {why}")))
+}
+
+/// The command that continues this run. Properties from the command line are left out, since they may be secret.
+fn resuming(args: &Args, run: &Path) -> String {
+    let Settings { bootstrap_server, command_config, cluster, .. } = &args.settings;
+    let file = command_config.as_ref().map(|path| path.display().to_string());
+    let options = [("-b", bootstrap_server), ("--command-config", &file), ("--cluster", cluster)];
+    let given = options
+        .into_iter()
+        .filter_map(|(name, value)| Some(format!(" {name} {}", quoted(value.as_ref()?))));
+    format!("perjury watch{} --resume {}", String::from_iter(given), stores::typed(run))
 }
 
 async fn serve(address: &str, metrics: Arc<Metrics>, console: &dyn Console) -> Result<()> {

@@ -52,4 +52,5 @@ mod transactions;
 mod trust;
 mod values;
 mod watch;
+mod watch_accidents;
 mod workloads;

@@ -83,12 +83,68 @@ fn a_canary_survives_its_own_kill_and_counts_a_loss_while_it_runs() {
 }
 
 #[test]
+fn a_broker_that_stays_away_fails_the_watch_unless_that_is_tolerated() {
+    let (output, report, _) = operate(
+        r#"
+        watch() { perjury watch -b $BOOTSTRAP --recovery-time-limit 20s -o json "$@"; }
+        watch --fail-on loss -- sh -c 'until [ -e killed ]; do touch watching; sleep 0.1; done' >/dev/null & pid=$!
+        soon '[ -e watching ]'
+        watch -- sh -c 'docker kill kafka-3; touch killed'; code=$?
+        wait $pid; echo "tolerated: $?" >&2; exit $code
+        "#,
+    );
+    let (said, headline) = (stderr(&output), report["headline"].as_str().unwrap());
+    assert!(
+        output.status.code() == Some(1) && said.contains("tolerated: 0\n"),
+        "{headline}\n{said}"
+    );
+    assert!(headline.contains("under-replicated · 1 broker outage"), "{headline}");
+}
+
+#[test]
+fn the_recordings_of_accidents_have_true_headlines() {
+    for (name, harm) in [
+        (
+            "wiped",
+            "INVALID · the topic perjury-queue-1a2d94c5b60 has vanished · 53 acknowledged records lost · 3 broker restarts",
+        ),
+        ("recreated", "was deleted and created again · 78 acknowledged records lost"),
+        (
+            "offsets-lost",
+            "INVALID · 3 committed offsets lost, with one replica of __consumer_offsets · 1 broker restart",
+        ),
+        (
+            "writes-stopped",
+            "INVALID · 4 partitions take no writes · 1 transactional id cannot commit · 16 partitions are under-",
+        ),
+        (
+            "retention",
+            "not safe to go on · 153 acknowledged records lost, which retention.ms=168 allows",
+        ),
+        (
+            "down",
+            "UNKNOWN · 3 broker outages observed · 58 of 58 acknowledged records could not be read back",
+        ),
+    ] {
+        let path = format!("{}/tests/accidents/{name}.jsonl.gz", env!("CARGO_MANIFEST_DIR"));
+        let report: Value =
+            serde_json::from_str(&stdout(&perjury(&["check", "-o", "json", &path]))).unwrap();
+        assert!(
+            report["headline"].as_str().unwrap().contains(harm),
+            "{name}: {}",
+            report["headline"]
+        );
+    }
+}
+
+#[test]
 fn a_watch_needs_a_cluster_and_takes_no_faults() {
     for (line, words) in [
         ("watch", "name a running cluster"),
         ("watch -- true", "name the cluster"),
         ("watch -b 127.0.0.1:1 --nemesis kill", "injects nothing"),
         ("watch -b 127.0.0.1:1 --acks 0", "acknowledgements"),
+        ("watch -b 127.0.0.1:1 --resume nowhere", "--resume: "),
     ] {
         let output = perjury(&Vec::from_iter(line.split(' ')));
         assert!(

@@ -113,7 +113,8 @@ impl ExternalDriver {
     /// for them.
     ///
     /// # Errors
-    /// [`DriverError::Settings`] when none responds or lists a broker in time, with the result for each.
+    /// [`DriverError::Unreachable`] when none responds or lists a broker in time, with the result for each, and
+    /// [`DriverError::Settings`] when a login is refused.
     pub async fn attach(
         bootstrap: &str,
         layout: Option<&CommandLayout>,
@@ -123,11 +124,11 @@ impl ExternalDriver {
         let (deadline, security) = (Instant::now() + BROKERS_LIMIT, context.probe.security());
         loop {
             let mut failures = Vec::new();
-            let mut answered = false;
+            let mut may_come = context.answer_limit.is_some();
             for address in bootstrap.split(',').map(str::trim).filter(|text| !text.is_empty()) {
                 match context.probe.metadata(address).await {
                     Ok(metadata) if metadata.brokers.is_empty() => {
-                        answered = true;
+                        may_come = true;
                         failures.push(format!("{address} answers, but lists no broker yet"));
                     }
                     Ok(metadata) => {
@@ -147,12 +148,12 @@ impl ExternalDriver {
                     Err(error) => failures.push(explain(&error, &security)),
                 }
             }
-            if !answered || Instant::now() >= deadline {
+            if !may_come || Instant::now() >= deadline {
                 let stated = failures.join("; ");
                 let text = format!("cannot use the cluster at {bootstrap}: {stated}");
-                return Err(DriverError::Settings(text));
+                return Err(DriverError::Unreachable(text));
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(5 * LOOK_EVERY).await;
         }
     }
 

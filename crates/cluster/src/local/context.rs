@@ -32,6 +32,8 @@ pub struct RunContext {
     pub probe: Arc<dyn MetadataProbe>,
     /// The only topics to ask about, in a cluster that others use too.
     pub topics: Option<Vec<String>>,
+    /// How long a broker may take to answer in a cluster that others operate. There, one that does not answer at all is asked again.
+    pub answer_limit: Option<Duration>,
     /// How long to wait after SIGTERM before sending SIGKILL.
     pub stop_timeout: Duration,
     /// Extracts facts from the nodes' logs.
@@ -62,6 +64,7 @@ impl RunContext {
             guard: None,
             probe: Arc::new(KafkaProbe::new(PROBE_TIMEOUT)),
             topics: None,
+            answer_limit: None,
             stop_timeout: STOP_TIMEOUT,
             line_reader: None,
             masks_environment: false,

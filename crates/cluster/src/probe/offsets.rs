@@ -32,6 +32,9 @@ pub const MAX_TIMESTAMP: i64 = -3;
 /// The type of a group's key in FindCoordinator.
 const GROUP: i8 = 0;
 
+/// That of a transactional id.
+const TRANSACTION: i8 = 1;
+
 /// Where a log ends, as its leader says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndOffset {
@@ -160,8 +163,20 @@ impl Connection {
         self.coordinator(GROUP, group, deadline).await
     }
 
+    /// The same for a transactional id.
+    ///
+    /// # Errors
+    /// As for a group.
+    pub async fn transaction_coordinator(
+        &mut self,
+        id: &str,
+        deadline: Instant,
+    ) -> Result<(NodeId, String), ProbeError> {
+        self.coordinator(TRANSACTION, id, deadline).await
+    }
+
     /// The same for a key of any type.
-    pub(crate) async fn coordinator(
+    async fn coordinator(
         &mut self,
         key_type: i8,
         key: &str,

@@ -186,6 +186,13 @@ impl ProbeError {
         Self::Malformed { address: address.to_owned(), detail: detail.to_string() }
     }
 
+    /// The name of Kafka's error, if the broker refused the request with one: `NOT_COORDINATOR`.
+    #[must_use]
+    pub fn refusal(&self) -> Option<String> {
+        let Self::Refused { code, .. } = self else { return None };
+        Some(crate::proxy::error_name(*code))
+    }
+
     /// Whether the kernel said that nothing listens at the address.
     #[must_use]
     pub fn is_connection_refused(&self) -> bool {

@@ -69,6 +69,27 @@ pub const LOST_HEAD: Entry = Entry {
     source: "Perjury's own definition, after Kafka's topic configuration (retention.ms, retention.bytes).",
 };
 
+pub const LOST_TOPIC: Entry = Entry {
+    name: "lost-topic",
+    counted: ("record lost with its topic", "records lost with their topic"),
+    title: "a topic is gone with its records",
+    origin: Origin::Perjury,
+    clause: Clause::Durability,
+    meaning: "The topic of a watch has vanished or has a new id, or its cluster has a new id. Perjury had not deleted it.",
+    impact: "Its records and the offsets that groups had committed for it are gone. Other topics may be gone too.",
+    how: "A watch remembers both ids, also from one run of a canary to the next. A topic has vanished if no broker has known it for five \
+         seconds. Every acknowledged record is lost that the topic which now has its name does not return. Offsets of two logs cannot be \
+         compared, so no other anomaly is looked for.",
+    causes: &[
+        "nodes that were started with empty or wrong volumes",
+        "a script or an operator that deleted the topic",
+        "a bootstrap address that leads to another cluster",
+    ],
+    advice: "Stop before the old volumes are reused. Compare cluster.id in the nodes' meta.properties with the ids in the history.",
+    legal_if: "",
+    source: "Perjury's own definition; KIP-516 describes the ids of topics.",
+};
+
 pub const LOST_LAST_VALUE: Entry = Entry {
     name: "lost-last-value",
     counted: ("key with a wrong last value", "keys with a wrong last value"),

@@ -77,10 +77,11 @@ pub fn of_objects(text: &str) -> String {
 
 /// The anomalies that have their own rule, the worst first. With [`all`] this is the only order of severity: headlines,
 /// stories, pages and tickets follow it.
-const RANKED: [&Entry; 65] = [
+const RANKED: [&Entry; 66] = [
     &durability::LOST_WRITE,
     &durability::LOST_TAIL,
     &durability::LOST_HEAD,
+    &durability::LOST_TOPIC,
     &durability::LOST_LAST_VALUE,
     &log::INCONSISTENT_OFFSETS,
     &durability::TRUNCATED_LOG,

@@ -8,13 +8,14 @@ const SOURCE: &str = "Perjury's own definition.";
 pub const STUCK_PRODUCER: Entry = Entry {
     name: "stuck-producer",
     counted: ("producer stayed stuck", "producers stayed stuck"),
-    title: "a producer cannot write after all faults were healed",
+    title: "a producer cannot write at the end of the run",
     origin: Origin::Perjury,
     clause: Clause::Progress,
     meaning: "A producer got no write to some partition acknowledged, or no transaction committed, although no fault was left.",
     impact: "The application cannot write until somebody steps in.",
     how: "At the end of a run every producer writes to every partition. It is stuck if it fails for longer than its timeouts explain, while a control \
-          reads from the cluster or it is refused in the same way every time.",
+          reads from the cluster or it is refused in the same way every time. In a watch, a new producer and each transactional id have until \
+          --recovery-time-limit, whether or not every broker is back.",
     causes: &[
         "a partition without a leader, or with too few in-sync replicas",
         "a producer whose sequence numbers or metadata stay wrong",
@@ -46,13 +47,14 @@ pub const STUCK_CONSUMER: Entry = Entry {
 pub const STUCK_GROUP: Entry = Entry {
     name: "stuck-group",
     counted: ("group stayed stuck", "groups stayed stuck"),
-    title: "a group does not reach the end of a partition after all faults were healed",
+    title: "a group makes no progress at the end of the run",
     origin: Origin::Perjury,
     clause: Clause::Progress,
     meaning: "No member of a group received and committed a new record of some partition, although no fault was left.",
     impact: "Part of the topic is not processed, while the members seem to work.",
     how: "At the end of a run a consumer group or share group has to receive a record from every partition that was written after the healing. It is \
-          stuck if it makes no progress for longer than its timeouts explain, while a control reads from the cluster.",
+          stuck if it makes no progress for longer than its timeouts explain, while a control reads from the cluster. In a watch, each group has until \
+          --recovery-time-limit to commit an offset.",
     causes: &[
         "an assignment that leaves a partition out",
         "a rebalance that does not end",
@@ -66,13 +68,15 @@ pub const STUCK_GROUP: Entry = Entry {
 pub const STUCK_REPLICA: Entry = Entry {
     name: "stuck-replica",
     counted: ("set of replicas stayed out of sync", "sets of replicas stayed out of sync"),
-    title: "replicas stay out of sync after all faults were healed",
+    title: "replicas stay out of sync at the end of the run",
     origin: Origin::Perjury,
     clause: Clause::Progress,
     meaning: "A partition that was fully replicated before the faults did not get all its in-sync replicas back.",
     impact: "The next failure of a broker may stop writes or lose records.",
-    how: "At the end of a run Perjury waits until the metadata has every replica in sync, while a control reads from the cluster.",
+    how: "At the end of a run Perjury waits until the metadata has every replica in sync, while a control reads from the cluster. A watch waits until \
+          --recovery-time-limit, also for Kafka's internal topics and for replicas that were out of sync from the start.",
     causes: &[
+        "a broker that did not come back",
         "a follower that has stopped fetching",
         "a change of the in-sync replicas that the controller keeps refusing",
     ],

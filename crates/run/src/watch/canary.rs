@@ -1,11 +1,9 @@
 //! A watch without an end: one run after the other, of which those in which nothing happened are deleted.
 
-use super::{Watch, Watcher};
+use super::{Carried, Watch, Watcher};
 use crate::{CheckConfig, Console, Finished, RunError, salvage};
-use chrono::DateTime;
 use perjury_checker::{Report, Verdict};
 use perjury_store::{RunDir, RunId};
-use perjury_worker::workloads::watch::Earlier;
 use std::time::Duration;
 
 /// How many records of each partition the next run reads again, after a run that has accounted for all of its own and after any other.
@@ -15,39 +13,18 @@ const KEPT: [usize; 2] = [3, 50];
 /// The pause after a run that could not start or record.
 const RETRY: Duration = Duration::from_secs(10);
 
-/// The records that a run takes over from the one before.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Carried {
-    records: Earlier,
-    topic_id: Option<String>,
-}
-
-impl Carried {
-    /// Those that belong in the topic with this id: one that was created anew has lost nothing.
-    pub(super) fn in_topic(&self, id: Option<&str>) -> Option<&Earlier> {
-        (id.is_some() && self.topic_id.as_deref() == id).then_some(&self.records)
+/// What the next run takes over from this one; `None` if it says nothing about the topic. Damage that it has reported is not reported again.
+fn carried_from(dir: &RunDir, report: Option<&Report>) -> Option<Carried> {
+    if report.is_some_and(is_damaged) {
+        return Some(Carried::default());
     }
-
-    /// Those of a run; `None` if it says nothing about the topic. Damage that it has reported is not reported again.
-    fn of(dir: &RunDir, report: Option<&Report>) -> Option<Carried> {
-        if report.is_some_and(is_damaged) {
-            return Some(Carried::default());
-        }
-        let history = perjury_intake::read_run(&dir.history_path(), "the last run").ok()?;
-        let began = DateTime::parse_from_rfc3339(history.header.started.as_deref()?).ok()?;
-        let most = if report.is_some_and(|report| report.verdict == Verdict::Valid) {
-            CARRIED.0
-        } else {
-            CARRIED.1
-        };
-        let records = Earlier::of(&history, began.timestamp_millis(), most);
-        let topic_id = history.header.plan["watch"]["topic_id"].as_str().map(str::to_owned);
-        (!records.is_empty()).then_some(Carried { records, topic_id })
-    }
+    let is_valid = report.is_some_and(|report| report.verdict == Verdict::Valid);
+    Carried::of(&dir.history_path(), if is_valid { CARRIED.0 } else { CARRIED.1 }).ok()
 }
 
 pub(super) fn is_damaged(report: &Report) -> bool {
     report.verdict == Verdict::Invalid
+        || super::lost_offsets(report) > 0
         || report.ledger.as_ref().is_some_and(|all| all.fates.lost + all.fates.duplicated > 0)
 }
 
@@ -79,9 +56,12 @@ pub(super) async fn run(watch: &Watch<'_>) -> Result<Finished, RunError> {
                 let Finished { dir, report, unsaved, .. } = &finished;
                 watch.console.print(&format!("ended   {}", report.headline));
                 has_failed = unsaved.is_some() || report.coverage.final_read == "absent";
-                carried = Carried::of(dir, Some(report)).unwrap_or(carried);
+                carried = carried_from(dir, Some(report)).unwrap_or(carried);
                 worst =
                     worst.filter(|worst| weight(&worst.report) > weight(report)).or(Some(finished));
+            }
+            Err(RunError::Unreachable(why)) if !watch.stop.early.is_cancelled() => {
+                watch.console.print(&format!("waiting {why}"));
             }
             // A mistake in the command line should not be tried for ever.
             Err(error) if worst.is_none() => {
@@ -96,6 +76,8 @@ pub(super) async fn run(watch: &Watch<'_>) -> Result<Finished, RunError> {
         }
         if let Some(worst) = worst.take_if(|_| watch.stop.early.is_cancelled()) {
             return Ok(worst);
+        } else if watch.stop.early.is_cancelled() {
+            return Err(RunError::Unreachable("it was stopped before the cluster answered".into()));
         }
     }
 }
@@ -141,7 +123,7 @@ fn resume(watch: &Watch<'_>) -> Result<Carried, RunError> {
         }
         // Damage that only this check has found has reached no metric yet, so the next run has to find it again.
         let report = dir.report::<Report>().ok().flatten().filter(|_| is_checked);
-        if let Some(carried) = Carried::of(&dir, report.as_ref()) {
+        if let Some(carried) = carried_from(&dir, report.as_ref()) {
             return Ok(carried);
         }
     }

@@ -1,66 +1,138 @@
-//! Turns what is observed of a cluster into the faults of its history: restarts, outages and elections.
+//! Turns what is observed of a cluster into the faults of its history: restarts, outages and elections. It also notes a lost topic.
 
 use super::Metrics;
+use super::identity::Identity;
 use crate::Console;
+use perjury_cluster::probe::PartitionMetadata;
 use perjury_cluster::{Cluster, NodeId};
-use perjury_history::note::{ClusterNote, FaultNote, FaultPhase, Observation, Witness};
+use perjury_history::note::{ClusterNote, FaultNote, FaultPhase, Observation, Observed, Witness};
+use perjury_history::watch::{Ids, SILENT_MS, TopicLoss, WatchNote};
+use perjury_history::{F, Kind, Payload};
 use perjury_report::watched::{ELECTION, OBSERVED, OUTAGE, RESTART};
 use perjury_worker::recorder::{Draft, RecorderError};
 use perjury_worker::session::Shared;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, MissedTickBehavior, timeout};
+use tokio_util::sync::CancellationToken;
 
-const LOOK: Duration = Duration::from_millis(500);
+pub(super) const LOOK: Duration = Duration::from_millis(500);
 /// Changes of leaders that are closer together are one election.
 const TOGETHER: Duration = Duration::from_secs(2);
+
+/// Writes what a watch observes to its history, its metrics and the console.
+#[derive(Clone, Copy)]
+pub(super) struct Log<'a> {
+    pub(super) shared: &'a Shared,
+    pub(super) metrics: &'a Metrics,
+    pub(super) console: &'a dyn Console,
+}
+
+impl Log<'_> {
+    /// An incident has begun, perhaps `silent_ms` ago.
+    pub(super) fn begin(
+        &self,
+        f: &'static str,
+        node: Option<i32>,
+        why: String,
+        silent_ms: Option<u64>,
+    ) -> Result<FaultNote, RecorderError> {
+        self.console.print(&format!("seen    {why}"));
+        self.metrics.observed(f);
+        let fault = FaultNote {
+            f: f.into(),
+            fault: self.shared.progress.faults.fetch_add(1, Ordering::Relaxed),
+            phase: FaultPhase::Injected,
+            target: Some(OBSERVED.into()),
+            nodes: Some(node.into_iter().collect()),
+            key: None,
+            witnessed: Some(true),
+            witness: Some(Witness { why: Some(why), nodes: None }),
+            held_by_another_fault: None,
+        };
+        let row = silent_ms
+            .into_iter()
+            .fold(Draft::note(fault.clone()), |row, ms| row.with(SILENT_MS, ms));
+        self.shared.recorder.record(row).map(|_| FaultNote { witness: None, ..fault })
+    }
+
+    pub(super) fn end(&self, fault: &FaultNote) -> Result<(), RecorderError> {
+        let healed = FaultNote { phase: FaultPhase::Healed, ..fault.clone() };
+        self.shared.recorder.record(Draft::note(healed)).map(drop)
+    }
+
+    pub(super) fn note(&self, seen: WatchNote) -> Result<(), RecorderError> {
+        let (process, f, value) = Observed { at: None, node: None, seen }.into_row();
+        let row = Draft::new(process, Kind::Info, F::parse(&f), Payload::Json(value));
+        self.shared.recorder.record(row).map(drop)
+    }
+}
+
+/// The incidents that are in progress.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Ongoing {
+    /// The brokers that do not answer.
+    pub(super) away: BTreeSet<i32>,
+    pub(super) is_electing: bool,
+}
+
+impl Ongoing {
+    /// Whether all replicas of a partition are in sync. The cluster takes a while to notice that one is away.
+    pub(super) fn is_in_sync(&self, partition: &PartitionMetadata) -> bool {
+        let is_there = |node: &NodeId| partition.isr.contains(node) && !self.away.contains(&node.0);
+        partition.leader.is_some() && partition.replicas.iter().all(is_there)
+    }
+}
 
 /// Follows one run.
 pub(super) struct Incidents<'a> {
     pub(super) cluster: &'a Cluster,
-    pub(super) shared: &'a Shared,
-    pub(super) metrics: &'a Metrics,
-    pub(super) console: &'a dyn Console,
-    /// Whether no fault is in progress. It is also sent whenever records may have moved.
-    pub(super) calm: &'a watch::Sender<bool>,
+    pub(super) log: Log<'a>,
+    /// It is also sent whenever records may have moved.
+    pub(super) ongoing: &'a watch::Sender<Ongoing>,
+    /// Cancelled once the history says that the topic is lost.
+    pub(super) topic_lost: &'a CancellationToken,
 }
 
 impl Incidents<'_> {
+    /// `ids` are those of an earlier run whose records the history has.
     pub(super) async fn follow(
         &self,
         mut events: mpsc::Receiver<ClusterNote>,
+        ids: Ids,
     ) -> Result<Infallible, RecorderError> {
-        let (mut away, mut election, mut faults) = (BTreeMap::new(), None, 0..);
-        let (mut looks, topic) = (tokio::time::interval(LOOK), &self.shared.plan.topic.topic);
+        let (mut away, mut election) = (BTreeMap::new(), None);
+        let (mut looks, topic) = (tokio::time::interval(LOOK), &self.log.shared.plan.topic.topic);
+        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        self.log.note(WatchNote::Ids(ids.clone()))?;
+        let mut identity = Identity::new(ids);
         loop {
             let note = tokio::select! {
                 Some(note) = events.recv() => note.node.map(|node| (node, note.seen)),
                 _ = looks.tick() => None,
             };
             match note {
-                Some((node, Observation::NodeSilent { .. } | Observation::NodeDown { .. }))
+                Some((node, Observation::NodeSilent { silent_ms }))
                     if !away.contains_key(&node) =>
                 {
-                    let (f, what) = if self.is_closed(node).await {
-                        (RESTART, "is down")
-                    } else {
-                        (OUTAGE, "does not answer")
-                    };
-                    away.insert(
-                        node,
-                        self.begin(faults.next(), (f, node), format!("broker {node} {what}"))?,
-                    );
+                    away.insert(node, self.absence(node, Some(silent_ms)).await?);
+                }
+                Some((node, Observation::NodeDown { .. })) if !away.contains_key(&node) => {
+                    away.insert(node, self.absence(node, None).await?);
                 }
                 Some((node, Observation::NodeUp {})) => {
                     let Some(fault) = away.remove(&node) else { continue };
-                    self.console.print(&format!("seen    broker {node} is back"));
-                    self.record(&fault, FaultPhase::Healed)?;
+                    self.log.console.print(&format!("seen    broker {node} is back"));
+                    self.log.end(&fault)?;
                 }
-                Some((_, Observation::Leader(change))) if change.topic == *topic => {
+                // The first leader of a topic that was created again has not been elected.
+                Some((_, Observation::Leader(change)))
+                    if change.topic == *topic && change.epoch != Some(0) =>
+                {
                     looks.reset_immediately();
                     if let Some((_, last)) = &mut election {
                         *last = Instant::now();
@@ -70,24 +142,71 @@ impl Incidents<'_> {
                     {
                         let why = format!("broker {from} no longer leads {}", change.key());
                         election = Some((
-                            self.begin(faults.next(), (ELECTION, from), why)?,
+                            self.log.begin(ELECTION, Some(from), why, None)?,
                             Instant::now(),
                         ));
                     }
                 }
                 Some(_) => continue,
                 None => {
-                    self.metrics
-                        .brokers(&self.cluster.metadata(), topic, &|node| away.contains_key(&node));
+                    self.look(&mut identity, &mut away).await?;
                     let Some((fault, _)) = election.take_if(|(_, last)| last.elapsed() >= TOGETHER)
                     else {
                         continue;
                     };
-                    self.record(&fault, FaultPhase::Healed)?;
+                    self.log.end(&fault)?;
                 }
             }
-            self.calm.send_replace(away.is_empty() && election.is_none());
+            self.ongoing.send_replace(Ongoing {
+                away: away.keys().copied().collect(),
+                is_electing: election.is_some(),
+            });
         }
+    }
+
+    async fn look(
+        &self,
+        identity: &mut Identity,
+        away: &mut BTreeMap<i32, FaultNote>,
+    ) -> Result<(), RecorderError> {
+        let (known, ongoing) = (self.cluster.metadata(), self.ongoing.borrow().clone());
+        let (topic, before) = (&self.log.shared.plan.topic.topic, identity.ids.clone());
+        self.log.metrics.brokers(&known, topic, &ongoing);
+        let loss = identity.see(topic, &known, &ongoing.away);
+        if identity.ids != before {
+            self.log.note(WatchNote::Ids(identity.ids.clone()))?;
+        }
+        loss.into_iter().try_for_each(|how| self.lose_topic(how))?;
+        // A broker may stop answering some time before it closes its port.
+        for (node, fault) in away.iter_mut().filter(|(_, fault)| fault.f == OUTAGE) {
+            if self.is_closed(*node).await {
+                self.log.end(fault)?;
+                *fault = self.down(*node)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn lose_topic(&self, how: TopicLoss) -> Result<(), RecorderError> {
+        if !self.topic_lost.is_cancelled() {
+            let topic = self.log.shared.plan.topic.topic.clone();
+            self.log.console.print(&format!("seen    the topic {topic} is lost"));
+            self.log.note(WatchNote::TopicLost { topic, how })?;
+            self.topic_lost.cancel();
+            self.ongoing.send_modify(|_| {});
+        }
+        Ok(())
+    }
+
+    async fn absence(&self, node: i32, silent_ms: Option<u64>) -> Result<FaultNote, RecorderError> {
+        if self.is_closed(node).await {
+            return self.down(node);
+        }
+        self.log.begin(OUTAGE, Some(node), format!("broker {node} does not answer"), silent_ms)
+    }
+
+    fn down(&self, node: i32) -> Result<FaultNote, RecorderError> {
+        self.log.begin(RESTART, Some(node), format!("broker {node} is down"), None)
     }
 
     /// Whether nothing listens at a broker's address. One that hangs or is cut off refuses nothing.
@@ -99,32 +218,5 @@ impl Incidents<'_> {
         timeout(LOOK, TcpStream::connect(address.unwrap_or_default()))
             .await
             .is_ok_and(|connected| connected.is_err())
-    }
-
-    fn begin(
-        &self,
-        number: Option<u64>,
-        (f, node): (&'static str, i32),
-        why: String,
-    ) -> Result<FaultNote, RecorderError> {
-        self.console.print(&format!("seen    {why}"));
-        self.metrics.observed(f);
-        self.shared.progress.faults.fetch_add(1, Ordering::Relaxed);
-        let fault = FaultNote {
-            f: f.into(),
-            fault: number.unwrap_or_default(),
-            phase: FaultPhase::Injected,
-            target: Some(OBSERVED.into()),
-            nodes: Some(vec![node]),
-            key: None,
-            witnessed: Some(true),
-            witness: Some(Witness { why: Some(why), nodes: None }),
-            held_by_another_fault: None,
-        };
-        self.record(&fault, FaultPhase::Injected).map(|()| FaultNote { witness: None, ..fault })
-    }
-
-    fn record(&self, fault: &FaultNote, phase: FaultPhase) -> Result<(), RecorderError> {
-        self.shared.recorder.record(Draft::note(FaultNote { phase, ..fault.clone() })).map(drop)
     }
 }

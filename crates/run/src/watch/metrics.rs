@@ -1,10 +1,11 @@
 //! The live series of a watch. A partition's records count for the broker that leads it.
 
+use super::incidents::Ongoing;
 use crate::RunPlan;
 use parking_lot::Mutex;
 use perjury_checker::{Report, Verdict};
 use perjury_cluster::probe::ClusterMetadata;
-use perjury_report::watched::{ELECTION, OUTAGE, RESTART};
+use perjury_report::watched::{ELECTION, OUTAGE, RESTART, SETTING};
 use perjury_worker::workloads::watch::Traffic;
 use prometheus_client::encoding::text::encode_registry;
 use prometheus_client::metrics::counter::Counter;
@@ -13,8 +14,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicU64;
-use std::time::Instant;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
 type Broker = [(&'static str, i32); 1];
 type Named = [(&'static str, &'static str); 1];
@@ -50,16 +51,30 @@ pub struct Metrics {
     runs: Family<Named, Counter>,
     read_at: Gauge,
     lost_at: Gauge,
+    coordinators: Coordinators,
+    under_replicated: Gauge,
+}
+
+/// The series about committed offsets and transactions.
+#[derive(Debug)]
+struct Coordinators {
+    lost: Counter,
+    /// How many lost offsets of the current run have been counted.
+    counted: AtomicU64,
+    lost_at: Gauge,
+    waiting: Family<Named, Gauge<f64, AtomicU64>>,
+}
+
+fn add<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
+    let metric = M::default();
+    registry.register(name, help, metric.clone());
+    metric
 }
 
 impl Metrics {
     /// Those of this plan's cluster, which is labelled with its name or else its address.
     #[must_use]
     pub fn of(plan: &RunPlan) -> Metrics {
-        fn add<M: Metric + Clone>(registry: &mut Registry, metric: M, name: &str, help: &str) -> M {
-            registry.register(name, help, metric.clone());
-            metric
-        }
         let name = plan
             .cluster
             .described_as
@@ -68,50 +83,49 @@ impl Metrics {
             .unwrap_or(&plan.name);
         let label = ("cluster".into(), name.replace(['"', '\\', '\n'], "").into());
         let mut registry = Registry::with_prefix_and_labels("perjury_watch", [label].into_iter());
-        let (all, counts) = (&mut registry, Family::<Broker, Counter>::default);
-        let latencies = || {
-            Latencies::new_with_constructor(|| Histogram::new(exponential_buckets(0.002, 2.0, 16)))
+        let all = &mut registry;
+        let mut latencies = |name: &str, help: &str| {
+            let family = Latencies::new_with_constructor(|| {
+                Histogram::new(exponential_buckets(0.002, 2.0, 16))
+            });
+            all.register(name, help, family.clone());
+            family
         };
         let metrics = Metrics {
-            acknowledged: add(
-                all,
-                counts(),
-                "records_acknowledged",
-                "Records that were acknowledged",
-            ),
-            failed: add(all, counts(), "records_failed", "Records whose send failed or timed out"),
+            produce: latencies("produce_seconds", "From a send to its acknowledgement"),
+            end_to_end: latencies("end_to_end_seconds", "From a send to its consumer"),
+            acknowledged: add(all, "records_acknowledged", "Records that were acknowledged"),
+            failed: add(all, "records_failed", "Records whose send failed or timed out"),
             damaged: [
-                add(all, counts(), "records_lost", "Acknowledged records that are gone"),
-                add(all, counts(), "records_duplicated", "Records with more than one copy"),
+                add(all, "records_lost", "Acknowledged records that are gone"),
+                add(all, "records_duplicated", "Records with more than one copy"),
             ],
-            produce: add(all, latencies(), "produce_seconds", "From a send to its acknowledgement"),
-            end_to_end: add(all, latencies(), "end_to_end_seconds", "From a send to its consumer"),
-            up: add(all, Family::default(), "broker_up", "Whether the broker answers"),
-            waiting: add(
-                all,
-                Family::default(),
-                "write_wait_seconds",
-                "For how long a write has been waiting",
-            ),
-            incidents: add(all, Family::default(), "incidents", "Restarts, outages and elections"),
-            runs: add(all, Family::default(), "runs", "Runs that have ended"),
+            up: add(all, "broker_up", "Whether the broker answers"),
+            waiting: add(all, "write_wait_seconds", "For how long a write has been waiting"),
+            incidents: add(all, "incidents", "Restarts, outages, elections and weakened settings"),
+            runs: add(all, "runs", "Runs that have ended"),
             read_at: add(
                 all,
-                Gauge::default(),
                 "last_read_timestamp_seconds",
                 "When all records were last read back",
             ),
-            lost_at: add(
+            lost_at: add(all, "last_loss_timestamp_seconds", "When a loss was last found"),
+            coordinators: Coordinators {
+                lost: add(all, "offsets_lost", "Committed offsets that are gone"),
+                counted: AtomicU64::new(0),
+                lost_at: add(all, "last_offset_loss_timestamp_seconds", "When that was last found"),
+                waiting: add(all, "commit_wait_seconds", "For how long commits have been failing"),
+            },
+            under_replicated: add(
                 all,
-                Gauge::default(),
-                "last_loss_timestamp_seconds",
-                "When a loss was last found",
+                "under_replicated_partitions",
+                "Partitions of the watched and the internal topics that lack a replica",
             ),
             partitions: Mutex::default(),
             registry,
         };
         // Prometheus sees an increase only in a series that was there before.
-        for kind in [RESTART, OUTAGE, ELECTION] {
+        for kind in [RESTART, OUTAGE, ELECTION, SETTING] {
             metrics.incidents.get_or_create(&[("kind", kind)]).inc_by(0);
         }
         for verdict in [Verdict::Valid, Verdict::Invalid, Verdict::Unknown] {
@@ -145,15 +159,13 @@ impl Metrics {
     /// A run begins.
     pub(super) fn begins(&self) {
         self.partitions.lock().values_mut().for_each(|one| one.counted = [0; 2]);
+        self.coordinators.counted.store(0, Ordering::Relaxed);
     }
 
     /// A broker counts for as long as the cluster lists it or it has a replica.
-    pub(super) fn brokers(
-        &self,
-        known: &ClusterMetadata,
-        topic: &str,
-        is_away: &dyn Fn(i32) -> bool,
-    ) {
+    pub(super) fn brokers(&self, known: &ClusterMetadata, topic: &str, ongoing: &Ongoing) {
+        let behind = known.partitions.iter().filter(|one| !ongoing.is_in_sync(one));
+        self.under_replicated.set(behind.count().try_into().unwrap_or(i64::MAX));
         let (mut partitions, listed) = (self.partitions.lock(), known.broker_ids());
         let mut all = BTreeSet::from_iter(&listed);
         for one in known.partitions.iter().filter(|one| one.topic == topic) {
@@ -167,7 +179,7 @@ impl Metrics {
         for node in all {
             self.up
                 .get_or_create(&broker(node.0))
-                .set(i64::from(listed.contains(node) && !is_away(node.0)));
+                .set(i64::from(listed.contains(node) && !ongoing.away.contains(&node.0)));
             for latencies in [&self.produce, &self.end_to_end] {
                 drop(latencies.get_or_create(&broker(node.0)));
             }
@@ -197,6 +209,11 @@ impl Metrics {
         }
     }
 
+    /// For how long a commit of this kind has been failing.
+    pub(super) fn commit_waits(&self, kind: &'static str, wait: Duration) {
+        self.coordinators.waiting.get_or_create(&[("kind", kind)]).set(wait.as_secs_f64());
+    }
+
     pub(super) fn observed(&self, kind: &'static str) {
         self.incidents.get_or_create(&[("kind", kind)]).inc();
     }
@@ -206,6 +223,11 @@ impl Metrics {
         let (mut partitions, now) = (self.partitions.lock(), chrono::Utc::now().timestamp());
         if report.coverage.final_read == "completed" {
             self.read_at.set(now);
+        }
+        let (offsets, lost) = (&self.coordinators, super::lost_offsets(report));
+        if let new @ 1.. = lost.saturating_sub(offsets.counted.fetch_max(lost, Ordering::Relaxed)) {
+            offsets.lost.inc_by(new);
+            offsets.lost_at.set(now);
         }
         for page in report.ledger.iter().flat_map(|ledger| &ledger.partitions) {
             let Some(partition) =

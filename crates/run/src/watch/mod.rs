@@ -1,13 +1,20 @@
 //! Watches a cluster while others operate it. A watch with an end is one run; one without is a series of runs on one topic.
 
 mod canary;
+mod carried;
 mod command;
+mod ending;
+mod identity;
 mod incidents;
 mod metrics;
+mod risks;
+mod settings;
 mod topic;
 mod work;
 
+pub use carried::Carried;
 pub use metrics::Metrics;
+pub(crate) use settings::Changes;
 pub(crate) use topic::adopt_topic;
 pub(crate) use work::Watcher;
 
@@ -16,10 +23,12 @@ use crate::{
     CheckConfig, Clients, Console, Finished, ResolveContext, RunError, RunPlan, Settings, Span,
     Stop,
 };
-use perjury_history::Acks;
+use perjury_checker::Report;
+use perjury_history::{Acks, IsolationLevel};
+use perjury_report::catalogue::groups::COMMIT_REGRESSION;
 use perjury_store::Store;
 use perjury_worker::plan::Shape;
-use perjury_worker::workloads::watch::THREADS;
+use perjury_worker::workloads::watch::{THREADS, Transactions};
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::path::Path;
@@ -65,6 +74,18 @@ pub struct WatchPlan {
     is_timed: bool,
     /// Whether another run follows this one.
     is_endless: bool,
+    /// Whether its history begins with the records of an earlier run.
+    #[serde(skip)]
+    has_earlier_records: bool,
+    /// Whether it had to create the topic that outlives it.
+    #[serde(skip)]
+    is_new_topic: bool,
+}
+
+/// How many committed offsets a watch has found to be lost, whatever allows that.
+#[must_use]
+pub fn lost_offsets(report: &Report) -> u64 {
+    report.anomalies.get(COMMIT_REGRESSION.name).map_or(0, |lost| lost.count)
 }
 
 /// What a user asks to watch.
@@ -80,14 +101,12 @@ pub struct Wanted {
     pub command: Vec<OsString>,
     /// How long each run lasts if it has no end.
     pub run_length: Duration,
+    /// The watch that it continues.
+    pub resumed: Option<Carried>,
 }
 
 impl Wanted {
-    /// The plan of its run, or of each of them.
-    ///
-    /// # Errors
-    /// A message with the setting that cannot be used.
-    pub fn plan(&self, asked: ResolveContext<'_>) -> Result<RunPlan, String> {
+    fn validate(&self) -> Result<(), String> {
         if let Some(name) =
             self.settings.names().iter().find(|name| UNUSED.contains(&name.as_str()))
         {
@@ -99,9 +118,22 @@ impl Wanted {
         if self.run_length.as_secs() == 0 {
             return Err("--run-length must be at least 1s".into());
         }
+        Ok(())
+    }
+
+    /// The plan of its run, or of each of them.
+    ///
+    /// # Errors
+    /// A message with the setting that cannot be used.
+    pub fn plan(&self, asked: ResolveContext<'_>) -> Result<RunPlan, String> {
+        self.validate()?;
+        let topic = self.resumed.as_ref().map(|run| run.topic.clone()).or(self.topic.clone());
+        let to_read_back = (self.resumed.is_some() && self.command.is_empty())
+            .then_some(Span(Duration::from_secs(1)));
+        let time_limit = self.settings.time_limit.or(to_read_back);
         let fixed = Settings {
             rate: self.settings.rate.or(Some(10.0)),
-            time_limit: self.settings.time_limit.or(Some(Span(self.run_length))),
+            time_limit: time_limit.or(Some(Span(self.run_length))),
             concurrency: Some(Clients::Number(THREADS)),
             shape: Some(Shape::OneByOne),
             workload: Some(crate::Workload::Queue),
@@ -123,8 +155,8 @@ impl Wanted {
                 .as_ref()
                 .map_or("watch".into(), |name| format!("{name}-watch"));
         }
-        let is_endless = self.command.is_empty() && self.settings.time_limit.is_none();
-        if (is_endless || self.topic.is_some())
+        let is_endless = self.command.is_empty() && time_limit.is_none();
+        if (is_endless || topic.is_some())
             && !(plan.cluster.outlives_runs() && plan.cluster.is_found())
         {
             return Err(
@@ -137,19 +169,23 @@ impl Wanted {
                     .into(),
             );
         }
+        if self.settings.isolation_level.is_none()
+            && Transactions::ruled_out(&plan.worker).is_none()
+        {
+            plan.worker.client.isolation_level = IsolationLevel::ReadCommitted;
+        }
         let own = plan
             .cluster
             .topic_prefix
             .as_ref()
             .filter(|_| is_endless)
             .map(|prefix| format!("{prefix}-{}", plan.name));
-        let is_timed = is_endless || self.settings.time_limit.is_some();
         plan.watch = Some(WatchPlan {
-            topic: self.topic.clone().or(own),
-            is_users: self.topic.is_some(),
-            topic_id: None,
-            is_timed,
+            is_users: topic.is_some(),
+            topic: topic.or(own),
+            is_timed: is_endless || time_limit.is_some(),
             is_endless,
+            ..WatchPlan::default()
         });
         plan.name_topic("");
         Ok(plan)
@@ -162,6 +198,8 @@ pub struct Watch<'a> {
     pub plan: &'a RunPlan,
     /// [`Wanted::command`].
     pub command: &'a [OsString],
+    /// [`Wanted::resumed`].
+    pub resumed: Option<&'a Carried>,
     /// Where its runs go.
     pub store: &'a Store,
     /// The running `perjury`.
@@ -196,7 +234,7 @@ impl Watch<'_> {
                     has_command_failed: false,
                 });
             }
-            let watcher = Watcher::new(self, canary::Carried::default());
+            let watcher = Watcher::new(self, self.resumed.cloned().unwrap_or_default());
             let finished = self.once(&watcher, self.console).await;
             let failure = watcher.command.end(self.stop, self.console).await;
             let mut finished = finished?;
@@ -216,7 +254,11 @@ impl Watch<'_> {
             console,
             watcher: Some(watcher),
         };
-        let finished = execute(self.plan, self.store, None, means).await;
+        let mut plan = self.plan.clone();
+        plan.watch
+            .iter_mut()
+            .for_each(|own| own.has_earlier_records = !watcher.carried.records.is_empty());
+        let finished = execute(&plan, self.store, None, means).await;
         finished.inspect(|finished| self.metrics.ended(&finished.report))
     }
 }

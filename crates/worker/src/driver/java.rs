@@ -52,7 +52,9 @@ pub(super) async fn spec(version: &str, say: &(dyn Fn(&str) + Sync)) -> io::Resu
         let _ = fs::remove_dir_all(&draft);
         moved.or_else(|error| if classes.is_dir() { Ok(()) } else { Err(error) })?;
     }
-    Ok(with(&["-cp", &path, "Driver"]))
+    // Interceptors and login handlers come from the user's own jars, as with Kafka's tools.
+    let own = std::env::var("CLASSPATH").ok().filter(|jars| !jars.is_empty());
+    Ok(with(&["-cp", &own.map_or(path.clone(), |jars| format!("{path}:{jars}")), "Driver"]))
 }
 
 async fn compile(mut compiler: ProcessSpec, version: &str, into: &Path) -> io::Result<()> {

@@ -99,7 +99,20 @@ pub(super) fn member(
 }
 
 pub(super) fn share_consumer(setup: Setup<'_>, group: &str) -> Result<Properties, String> {
+    /// Those of other consumers that `ShareConsumerConfig` refuses. A file for all clients may have them.
+    const REFUSED: [&str; 9] = [
+        "auto.offset.reset",
+        "enable.auto.commit",
+        "group.protocol",
+        "group.remote.assignor",
+        "heartbeat.interval.ms",
+        "interceptor.classes",
+        "isolation.level",
+        "partition.assignment.strategy",
+        "session.timeout.ms",
+    ];
     let mut all = with(setup, &[("fetch.max.wait.ms", "50")])?;
+    all.retain(|name, _| !REFUSED.contains(&name.as_str()));
     all.extend(
         [("group.id", group), ("share.acknowledgement.mode", "explicit")]
             .map(|(name, value)| (name.into(), value.into())),

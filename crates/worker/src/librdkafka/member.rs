@@ -284,6 +284,36 @@ mod tests {
         assert_eq!(state, BTreeMap::from([(0, Some(1))]));
     }
 
+    #[tokio::test]
+    async fn a_member_of_kip_848_ends_after_it_was_silent_for_too_long() {
+        let cluster = MockCluster::new(1).unwrap();
+        let topic = TopicSettings { topic: "t".into(), partitions: 1, ..TopicSettings::default() };
+        cluster.create_topic("t", 1, 1).unwrap();
+        let properties = [("group.protocol", "consumer"), ("max.poll.interval.ms", "1000")];
+        let properties =
+            BTreeMap::from(properties.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        let settings =
+            ClientSettings { properties: properties.into(), ..ClientSettings::default() };
+        let bootstrap = &cluster.bootstrap_servers();
+        let setup = Setup { bootstrap, topic: &topic, settings: &settings, transactional: None };
+        let LocalMember { consumer, context, .. } = LocalMember::new(setup, "g", None).unwrap();
+        consumer.ask(STUCK, |consumer| consumer.subscribe(&["t"])).await.unwrap().unwrap();
+        let limit = Instant::now() + 6 * STUCK;
+        while context.state.lock().events.is_empty() {
+            assert!(Instant::now() < limit, "it was given nothing");
+            consumer
+                .ask(STUCK, |consumer| drop(consumer.poll(Duration::from_millis(100))))
+                .await
+                .unwrap();
+        }
+        consumer.abandon(Duration::from_secs(3));
+        // The consumer holds the context until it has ended.
+        while Arc::strong_count(&context.state) > 1 {
+            assert!(Instant::now() < limit + 6 * STUCK, "it does not end");
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+
     #[test]
     fn only_what_was_never_asked_is_a_failed_commit() {
         let kind = |code| of_commit(&KafkaError::ConsumerCommit(code)).kind;

@@ -12,7 +12,7 @@ use crate::varied::Whole;
 use perjury_history::{OpError, RecordMeta};
 use rdkafka::Timestamp;
 use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
-use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
+use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext, RebalanceProtocol};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Headers, Message};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList, TopicPartitionListElem};
@@ -51,6 +51,7 @@ impl<C: ConsumerContext + 'static> Reader<C> {
             for job in asked {
                 job(&consumer);
             }
+            give_up_lost_partitions(&consumer);
             drop(consumer);
         };
         let ended = spawn_detached("consumer", work)
@@ -134,6 +135,18 @@ impl<C: ConsumerContext + 'static> Reader<C> {
         if !self.stuck.into_inner() {
             let _ = tokio::time::timeout(CLOSE_LIMIT, self.ended).await;
         }
+    }
+}
+
+/// Otherwise a member of KIP-848 that has exceeded `max.poll.interval.ms` never closes, and keeps a core busy: every poll adds a debug line to
+/// its queue, ahead of the revocation that it waits for.
+fn give_up_lost_partitions<C: ConsumerContext>(consumer: &BaseConsumer<C>) {
+    if consumer.assignment_lost()
+        && matches!(consumer.rebalance_protocol(), RebalanceProtocol::Cooperative)
+        && let Err(error) =
+            consumer.assignment().and_then(|lost| consumer.incremental_unassign(&lost))
+    {
+        tracing::debug!(%error, "cannot unassign the partitions of a consumer that is closing");
     }
 }
 

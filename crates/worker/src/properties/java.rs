@@ -79,6 +79,8 @@ fn translated(mut ours: Properties) -> Properties {
             ("socket.send.buffer.bytes" | "socket.receive.buffer.bytes", "0") => {
                 (names::javas(name), "-1".into())
             }
+            // librdkafka's word for the system's authorities, which Java trusts by default.
+            ("ssl.ca.location", "probe") => continue,
             ("ssl.ca.location", _) => ("ssl.truststore.location", value.clone()),
             ("partition.assignment.strategy", _) => {
                 (name.as_str(), Vec::from_iter(value.split(',').map(assignor)).join(","))
@@ -107,6 +109,14 @@ fn assignor(name: &str) -> String {
 mod tests {
     use super::*;
     use crate::driver::{Library, Start};
+
+    #[test]
+    fn the_systems_authorities_need_no_trust_store() {
+        let given =
+            |location: &str| translated([("ssl.ca.location".into(), location.into())].into());
+        assert_eq!(given("probe"), Properties::new());
+        assert_eq!(given("ca.pem")["ssl.truststore.location"], "ca.pem");
+    }
 
     #[test]
     fn a_file_arrives_as_written_but_for_its_identity_and_what_options_override() {

@@ -98,7 +98,7 @@ impl Check {
         let packages: &[&str] = match self {
             Check::Specification { .. } => return Ok(()),
             Check::Secured | Check::Spark => &[],
-            Check::Slow => &["faketime"],
+            Check::Slow => &["default-jdk-headless", "faketime", "kcat"],
             Check::Tools => &["default-jdk-headless", "kcat"],
             Check::Applications => {
                 // Debian's own is too old for franz-go.

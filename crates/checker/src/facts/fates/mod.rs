@@ -2,8 +2,9 @@
 //!
 //! A record is one acknowledged send. The first of these that applies is its fate:
 //! 1. *present* if the final read returned it;
-//! 2. *lost* if reads prove that (see `facts::losses`, `facts::passed_over` and `facts::last_values`);
-//! 3. if the log was seen to start after it: *removed* if retention, compaction or a deletion allowed that by then, else *lost*;
+//! 2. *lost* if a watch has found its topic gone, or if reads prove that (see `facts::losses`, `facts::passed_over` and `facts::last_values`);
+//! 3. if the log was seen to start after it: *removed* if retention, compaction or a deletion allowed that by then, else *lost*. A watch
+//!    goes by the retention that it began with;
 //! 4. *removed* if a client asked to delete it or its topic;
 //! 5. if the final read came by its offset, or read the whole log: *removed* if compaction allows that, else *lost*;
 //! 6. in a history without a final read, by the last look at its offset: *present*, *lost* if another record took its place, or
@@ -22,7 +23,7 @@ use super::index::{KeyIndex, Sign, Slot, is_partly_answered};
 use super::losses::{self};
 use super::passed_over::Class;
 use super::premises::{OF_COPIES, OF_LOSS};
-use super::retention::Beginning;
+use super::retention::{Beginning, Retention};
 use super::risks::Rows;
 use super::sightings::Sightings;
 use super::terms::{Since, Terms};
@@ -57,6 +58,10 @@ pub(crate) enum Proof {
     Replaced,
     /// Only the final read: `lost-tail`.
     FinalRead,
+    /// Its topic is gone: `lost-topic`.
+    Topic,
+    /// The start of the log, and this retention, which was shortened during a watch. That breaks no promise.
+    Shortened(Retention),
 }
 
 /// One acknowledged send.
@@ -360,6 +365,7 @@ impl Log<'_> {
             Some(Proof::Reads(by)) => by,
             Some(Proof::Start(start)) => Some(start.row),
             Some(Proof::LastValue | Proof::Replaced | Proof::FinalRead) => None,
+            Some(Proof::Topic | Proof::Shortened(_)) => None,
             None => self.key.read_beyond(slot),
         };
         let rows = Rows { first: ctx.began(writer), last: seen.unwrap_or(usize::MAX).max(writer) };
@@ -370,7 +376,7 @@ impl Log<'_> {
                 Reach::Record.if_replicated(was_replicated())
             }
             Some(Proof::LastValue) => Reach::Log.if_replicated(was_replicated()),
-            Some(Proof::Start(_)) | None => Reach::Log,
+            Some(Proof::Start(_) | Proof::Topic | Proof::Shortened(_)) | None => Reach::Log,
         };
         let is_uncut = ctx.is_uncut(self.id, offset, rows, reach);
         Damaged {
@@ -430,6 +436,8 @@ impl Log<'_> {
         let accuses = match damaged.proof {
             // The specification lets a copy that nobody saw supersede a record.
             Some(Proof::LastValue) => false,
+            // It has no move for the first, and the second is legal.
+            Some(Proof::Topic | Proof::Shortened(_)) => false,
             Some(_) => {
                 promises.durable(if damaged.was_read { Some(Acks::All) } else { ctx.acks(writer) })
             }

@@ -3,6 +3,7 @@
 use super::{Fate, Log, Proof, Record};
 use crate::facts::index::Slot;
 use crate::facts::losses::{self, bound};
+use crate::facts::retention::shortened;
 use crate::observations::FinalRead;
 use perjury_history::{Acks, Kind};
 
@@ -55,6 +56,15 @@ impl Log<'_> {
         if is_there && self.read.is_some() {
             return Fate::Present;
         }
+        if let Some(topic) = &self.ctx.around.watched.lost_topic {
+            let is_later =
+                |read: &FinalRead| read.completed && read.begin > record.writer.max(topic.row);
+            return if self.read.is_some_and(is_later) {
+                Fate::Lost(Proof::Topic)
+            } else {
+                Fate::Undetermined
+            };
+        }
         self.proved_fate(record).unwrap_or_else(|| match self.read {
             Some(read) => self.by_final_read(record, read),
             None if is_there => Fate::Present,
@@ -88,7 +98,8 @@ impl Log<'_> {
         }
         Some(match ctx.beginnings().explain(ctx, id, slot, by) {
             Some(excuse) if excuse.need.is_some() => Fate::Undetermined,
-            Some(_) => Fate::Removed,
+            Some(_) => shortened(ctx, id, slot, start.row)
+                .map_or(Fate::Removed, |to| Fate::Lost(Proof::Shortened(to))),
             None => self.compacted(slot).unwrap_or(Fate::Lost(Proof::Start(*start))),
         })
     }

@@ -1,30 +1,44 @@
-//! The clients of `perjury watch`: one producer, one consumer that follows it, and one that reads everything again.
+//! The clients of `perjury watch`: a producer, a consumer that follows it, one that reads everything again, groups that commit offsets,
+//! and transactional producers.
 //!
 //! The topic may hold earlier records, so nothing is read below the lowest offset that the history has.
 
+mod coordinators;
 mod earlier;
+mod groups;
+mod producer;
 mod read_back;
+mod transactions;
 
+pub use coordinators::Status;
 pub use earlier::Earlier;
+pub use groups::Groups;
+pub use producer::Producer;
 pub use read_back::ReadBack;
+pub use transactions::Transactions;
 
 use crate::session::{Role, Session, SessionError, Shared};
-use futures::stream::{FuturesUnordered, StreamExt};
+use perjury_cluster::probe::{Connection, ProbeError};
+use perjury_history::recovery::{Recovery, Stall, Task};
 use rdkafka::util::current_time_millis;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// The threads that write and follow. Reading back is one more.
-pub const THREADS: u32 = 2;
-/// Higher rates are reached with several records in one send.
-const SENDS_A_SECOND: f64 = 50.0;
+const PRODUCER: u32 = 0;
+const FOLLOWER: u32 = 1;
+const COMMITTER: u32 = 2;
+/// The first thread of the transactional producers.
+const TRANSACTIONAL: u32 = 3;
+/// The number of threads. Reading back is one more.
+pub const THREADS: u32 = 6;
 /// How long the last sends may still take at the end.
 const GRACE: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(250);
+/// How long a busy broker may take to answer.
+const REQUEST: Duration = Duration::from_secs(10);
 
 /// What happens on a partition.
 #[derive(Debug, Clone, Copy)]
@@ -47,72 +61,52 @@ pub enum Traffic {
 /// Is told of the traffic on each partition.
 pub type Listener<'a> = &'a (dyn Fn(i32, Traffic) + Sync);
 
-/// Sends to the partitions in turn until `stop` is cancelled. Each has one send at a time, so one without a leader holds up no other.
+/// A connection to the first bootstrap address that accepts one.
 ///
 /// # Errors
-/// When an event cannot be recorded or librdkafka refuses the settings.
-pub async fn write(
-    shared: Arc<Shared>,
-    (earlier, mut value): (&Earlier, i64),
-    hear: Listener<'_>,
-    is_held: &AtomicBool,
-    stop: &CancellationToken,
-) -> Result<(), SessionError> {
-    let (plan, give_up) = (&shared.plan, CancellationToken::new());
-    let mut session = Session::new(shared.clone(), 0)?;
-    earlier.record(&mut session).await?;
-    let mut idle =
-        BTreeMap::from_iter((0..plan.topic.partitions).map(|one| (one, session.next_process())));
-    let batch = (1..u32::MAX).find(|n| f64::from(*n) * SENDS_A_SECOND >= plan.rate).unwrap_or(1);
-    let mut ticks = tokio::time::interval(Duration::from_secs_f64(f64::from(batch) / plan.rate));
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut partition, mut sends) = (0, FuturesUnordered::new());
-    let mut grace = std::pin::pin!(async {
-        stop.cancelled().await;
-        tokio::time::sleep(GRACE).await;
-    });
-    while !(stop.is_cancelled() && sends.is_empty()) {
-        tokio::select! {
-            _ = ticks.tick(), if !stop.is_cancelled() => {
-                if is_held.load(Ordering::Relaxed) {
-                    continue;
-                }
-                partition = (partition + 1) % plan.topic.partitions;
-                let Some(process) = idle.remove(&partition) else { continue };
-                let (values, began) = (Vec::from_iter((value..).take(batch as usize)), Instant::now());
-                value += i64::from(batch);
-                let mut send = session.enqueue(process, partition, &values, false).await?;
-                send.sending.give_up = Some(give_up.clone());
-                hear(partition, Traffic::Sending);
-                sends.push(async move { (partition, send.end().await, began.elapsed()) });
-            }
-            Some((partition, ended, took)) = sends.next() => {
-                let ended = ended?;
-                let acknowledged = ended.acknowledged as u64;
-                hear(partition, Traffic::Sent { acknowledged, failed: u64::from(batch) - acknowledged, took });
-                idle.insert(partition, if ended.is_open { session.next_process() } else { ended.process });
-                if sends.is_empty() && session.client.is_fatal() {
-                    session.crash().await?;
-                }
-            }
-            () = &mut grace, if !give_up.is_cancelled() => give_up.cancel(),
+/// That of the last address.
+pub async fn any_broker(shared: &Shared) -> Result<Connection, ProbeError> {
+    let connect = |address| shared.security.connect(address, Instant::now() + REQUEST);
+    let mut addresses = shared.bootstrap.split(',').map(str::trim);
+    let mut connected = connect(addresses.next().unwrap_or_default()).await;
+    for address in addresses {
+        if connected.is_err() {
+            connected = connect(address).await;
         }
     }
-    session.close().await;
-    Ok(())
+    connected
+}
+
+/// Records what did not work at the end of a watch, which may be nothing.
+///
+/// # Errors
+/// When that cannot be recorded.
+pub fn record_stalls(shared: &Shared, stalls: Vec<Stall>) -> Result<(), SessionError> {
+    let mut recovery = Recovery::default();
+    recovery.stalls = stalls;
+    crate::recovery::record(shared, recovery, 0)
+}
+
+/// A task that has not succeeded from this time of the history until now.
+#[must_use]
+pub fn stall(shared: &Shared, task: Task, since: i64, keys: Vec<String>) -> Stall {
+    let mut stall = Stall::default();
+    (stall.task, stall.keys, stall.has_worked) = (task, keys, true);
+    (stall.since, stall.until) = (since, shared.recorder.now());
+    stall
 }
 
 /// Reads the records as they come, until `stop` is cancelled.
 ///
 /// # Errors
-/// As [`write`].
+/// When an event cannot be recorded or librdkafka refuses the settings.
 pub async fn follow(
     shared: Arc<Shared>,
     hear: Listener<'_>,
     stop: &CancellationToken,
 ) -> Result<(), SessionError> {
     let mut session =
-        Session::with(shared.clone(), 1, Role { resumes: false, ..Role::of(&shared.plan) })?;
+        Session::with(shared.clone(), FOLLOWER, Role { resumes: false, ..Role::of(&shared.plan) })?;
     session.client.end_producer();
     let (mut assigned, mut since) = (0, 0);
     while !stop.is_cancelled() {

@@ -1,0 +1,51 @@
+//! What only a watch records.
+
+use perjury_history::watch::{Risk, TopicLoss, WatchNote};
+
+/// The topic of a watch is no longer there.
+#[derive(Debug)]
+pub(crate) struct LostTopic {
+    pub(crate) row: usize,
+    pub(crate) topic: String,
+    how: TopicLoss,
+}
+
+impl LostTopic {
+    /// What shows that, as a clause.
+    pub(crate) fn clause(&self) -> String {
+        let topic = &self.topic;
+        match self.how {
+            TopicLoss::NewTopicId => format!("the topic {topic} was deleted and created again"),
+            TopicLoss::NewClusterId => "the cluster has a new id".to_owned(),
+            _ => format!("the topic {topic} has vanished"),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Watched {
+    pub(crate) lost_topic: Option<LostTopic>,
+    /// What was not watched, and what was at risk, as sentences.
+    pub(crate) notes: Vec<String>,
+    /// Whether committed offsets had a single copy.
+    pub(crate) has_unreplicated_offsets: bool,
+}
+
+impl Watched {
+    pub(super) fn see(&mut self, row: usize, note: Option<WatchNote>) {
+        match note {
+            Some(WatchNote::TopicLost { topic, how }) => {
+                self.lost_topic.get_or_insert(LostTopic { row, topic, how });
+            }
+            Some(WatchNote::NotWatched { what, why }) => {
+                self.notes.push(format!("Not watched: {what}, since {why}."));
+            }
+            Some(WatchNote::Risk { topic, kind, text }) => {
+                self.has_unreplicated_offsets |=
+                    kind == Risk::OneReplica && topic == "__consumer_offsets";
+                self.notes.push(text);
+            }
+            _ => {}
+        }
+    }
+}

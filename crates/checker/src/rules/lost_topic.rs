@@ -1,0 +1,50 @@
+//! # What it is
+//! The topic of a watch is no longer there, and acknowledged records are gone with it.
+//!
+//! # How it is found
+//! The watch has recorded what shows that. A case is a record that the ledger has as lost for this reason (see `facts::fates`).
+
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use crate::catalogue::durability;
+use crate::facts::Context;
+use crate::facts::fates::{Damaged, Proof};
+use crate::words::capital;
+
+pub(super) const RULE: Rule = Rule {
+    entry: &durability::LOST_TOPIC,
+    promises: &[Promise::Durability],
+    detect,
+    premises: &[],
+    clock: Clock::None,
+    faults_since: Since::Operations,
+    scope: Scope::History(|history| history.has_lost_topic()),
+    confirmation: Confirmation::None,
+    damage: Damage::Missing,
+    provers: &[],
+    is_exercised: |_| true,
+    definite: None,
+};
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let Some(topic) = &ctx.around.watched.lost_topic else { return Cases::default() };
+    let mut tally = Tally::new(ctx, RULE);
+    for fates in ctx.fates() {
+        for lost in fates.lost.iter().filter(|one| one.proof == Some(Proof::Topic)) {
+            let rows = [lost.writer];
+            let case = Case::new(ctx.at(lost.writer, fates.id), &rows).offset(lost.offset);
+            tally.add(
+                case.about(About::Record(lost.slot)).was_read(lost.was_read),
+                (fates.id, *lost),
+            );
+        }
+    }
+    tally.told(move |(id, Damaged { slot, offset, writer, .. })| {
+        let text = format!(
+            "{} was acknowledged by {}. It is gone, since {}.",
+            capital(&ctx.placed(id, slot, offset)),
+            ctx.op(writer),
+            topic.clause()
+        );
+        ctx.example(id, slot, offset, [writer, topic.row], text)
+    })
+}
