@@ -205,6 +205,9 @@ impl ClusterView {
             changes.push(isr_changed(seen));
             return;
         };
+        if known.current == *seen && known.below_since.is_none() {
+            return;
+        }
         let current = known.current.clone();
         let (accepted, below_since) = self.weigh(at_ns, &current, known.below_since, seen);
         let mut next = if accepted { seen.clone() } else { current.clone() };

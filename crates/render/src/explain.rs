@@ -313,6 +313,9 @@ fn line(history: &History, row: usize) -> String {
     if perjury_history::witness::Testimony::at(history, row).is_some() {
         return format!("[{}]{time} the end of the driver was noted", event.index);
     }
+    if event.f.as_str() == perjury_history::watch::TOPIC_LOST {
+        return format!("[{}]{time} the watch found its topic gone", event.index);
+    }
     // Its value is what the sentence of the case has told.
     if let Some(recovery) = perjury_history::recovery::Recovery::at(history, row) {
         let task = recovery.stalls.first().map(|stall| stall.task);

@@ -21,13 +21,35 @@ const NEEDED: [(&str, &[AclOperation]); 3] = [
     ("transactional-id", &[Write]),
 ];
 
-/// The commands that allow every workload; none where the run has the cluster to itself.
+/// What the workload `share` needs besides, on its group and on the cluster.
+const OF_SHARE: [&str; 2] = [
+    "--operation DescribeConfigs --operation AlterConfigs",
+    "--cluster --operation DescribeConfigs",
+];
+
+/// The commands that allow every workload, and `share` if the plan has that; none where the run has the cluster to itself.
 #[must_use]
 pub fn acl_commands(plan: &RunPlan, security: &Security) -> Vec<String> {
-    NEEDED
-        .iter()
-        .filter_map(|(kind, operations)| command(plan, security, kind, operations))
-        .collect()
+    let usual = NEEDED.iter().map(|(kind, operations)| command(plan, security, kind, operations));
+    let starts = [command(plan, security, "group", &[]), grant(plan, security)];
+    let of_share = starts
+        .into_iter()
+        .zip(OF_SHARE)
+        .map(|(start, rest)| Some(format!("{} {rest}", start?.trim_end())));
+    usual.chain(of_share.filter(|_| plan.worker.workload == Workload::Share)).flatten().collect()
+}
+
+/// How such a command begins.
+fn grant(plan: &RunPlan, security: &Security) -> Option<String> {
+    let user = match &security.login {
+        None if security.tls.is_none() => "ANONYMOUS",
+        login => login.as_ref().and_then(Login::user).unwrap_or("PRINCIPAL"),
+    };
+    Some(format!(
+        "kafka-acls.sh --bootstrap-server {} --add --allow-principal {}",
+        quoted(plan.cluster.bootstrap.as_ref()?),
+        quoted(&format!("User:{user}")),
+    ))
 }
 
 fn command(
@@ -36,16 +58,11 @@ fn command(
     kind: &str,
     operations: &[AclOperation],
 ) -> Option<String> {
-    let user = match &security.login {
-        None if security.tls.is_none() => "ANONYMOUS",
-        login => login.as_ref().and_then(Login::user).unwrap_or("PRINCIPAL"),
-    };
     let operations: Vec<String> =
         operations.iter().map(|one| format!("--operation {one:?}")).collect();
     Some(format!(
-        "kafka-acls.sh --bootstrap-server {} --add --allow-principal {} --resource-pattern-type prefixed --{kind} {} {}",
-        quoted(plan.cluster.bootstrap.as_ref()?),
-        quoted(&format!("User:{user}")),
+        "{} --resource-pattern-type prefixed --{kind} {} {}",
+        grant(plan, security)?,
         quoted(plan.lasting_topic().or(plan.cluster.topic_prefix.as_deref())?),
         operations.join(" "),
     ))

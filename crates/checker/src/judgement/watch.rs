@@ -35,8 +35,13 @@ impl SummaryWriter<'_> {
         let is_unsafe = fates.lost > 0
             || report.anomalies.contains_key(names::COMMIT_REGRESSION)
             || watched::weakened(faults).next().is_some();
+        let asked = self.rules.note();
+        let asked = asked
+            .map(|note| note.trim_start_matches("As requested, ").trim_end_matches('.').to_owned());
         let verdict = match report.verdict {
-            Verdict::Valid if is_unsafe => "VALID, but not safe to go on".to_owned(),
+            Verdict::Valid if is_unsafe && asked.is_none() => {
+                "VALID, but not safe to go on".to_owned()
+            }
             verdict => verdict.as_str().to_uppercase(),
         };
         let last = match report.reason_details.first() {
@@ -50,7 +55,6 @@ impl SummaryWriter<'_> {
             _ => (fates.lost + fates.duplicated + fates.undetermined == 0)
                 .then(|| format!("none of {all} lost or duplicated")),
         };
-        let asked = self.rules.note().map(|note| note.trim_end_matches('.').to_owned());
         let parts =
             [verdict].into_iter().chain(asked).chain(harm).chain([watched::headline(faults)]);
         Vec::from_iter(parts.chain(last)).join(" · ")
