@@ -92,6 +92,8 @@ pub(super) struct Keeping {
     removals: OnceLock<BTreeMap<Removed, Points<(), 2>>>,
     /// By group.
     activity: OnceLock<BTreeMap<(String, Keeper), Activity>>,
+    /// By group, the rows of the first assignments after it changed its protocol.
+    conversions: OnceLock<BTreeMap<String, Vec<usize>>>,
 }
 
 fn removals(ctx: &Context<'_>) -> BTreeMap<Removed, Points<(), 2>> {
@@ -170,7 +172,41 @@ pub(crate) fn was_removed(
     let commits = ctx.observed().commits.range((at.0.clone(), String::new())..);
     let mut commits = commits.take_while(|((group, _), _)| *group == at.0);
     let has_offsets = commits.any(|(_, c)| c.between(until, until).is_some());
-    expired(ctx, at, from, until) || (!has_offsets && is_silent(ctx, at, (from, until), SESSION_MS))
+    let conversions = ctx.lookups.keeping.conversions.get_or_init(|| conversions(ctx));
+    let was_converted =
+        conversions.get(&at.0).is_some_and(|rows| rows.iter().any(|r| from < *r && *r <= until));
+    was_converted
+        || expired(ctx, at, from, until)
+        || (!has_offsets && is_silent(ctx, at, (from, until), SESSION_MS))
+}
+
+/// A member that joins an empty group with the other protocol replaces the group and keeps its offsets (KIP-848, offline upgrade
+/// and downgrade). That shows as a generation below one that was assigned before the member began, which no late answer explains.
+fn conversions(ctx: &Context<'_>) -> BTreeMap<String, Vec<usize>> {
+    let mut found: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+    if !ctx.history.mixes_protocols() {
+        return found;
+    }
+    let mut began = BTreeMap::new();
+    for row in 0..ctx.history.len() {
+        began.entry(ctx.history.process(row)).or_insert(row);
+    }
+    // By group, the rows at which its generation rose since the last conversion.
+    let mut rises: BTreeMap<&str, Vec<(usize, i64)>> = BTreeMap::new();
+    for assignment in &ctx.observed().assignments {
+        let Some(generation) = assignment.generation else { continue };
+        let rises = rises.entry(&assignment.group).or_default();
+        let began = began.get(&ctx.history.process(assignment.row)).copied().unwrap_or_default();
+        let earlier = rises[..rises.partition_point(|(row, _)| *row < began)].last();
+        if earlier.is_some_and(|(_, highest)| generation < *highest) {
+            rises.clear();
+            found.entry(assignment.group.clone()).or_default().push(assignment.row);
+        }
+        if rises.last().is_none_or(|(_, highest)| generation > *highest) {
+            rises.push((assignment.row, generation));
+        }
+    }
+    found
 }
 
 /// Whether no member of the group that subscribed to the topic did anything for so long between two rows, and nobody

@@ -113,6 +113,11 @@ impl Recording<'_> {
         ["member_size", "mixed_protocols", "varied_records"].iter().any(is_given)
     }
 
+    /// Whether the plan lets the members of a group use both the classic protocol and that of KIP-848.
+    pub(crate) fn mixes_protocols(&self) -> bool {
+        self.header.plan["client"]["mixed_protocols"] == true
+    }
+
     /// By up to how many milliseconds the plan puts the timestamps of records into the past.
     pub(crate) fn backdated_ms(&self) -> u64 {
         if self.header.plan["client"]["varied_records"] == true { VARIED_PAST_MS.into() } else { 0 }

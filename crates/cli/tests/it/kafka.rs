@@ -240,6 +240,13 @@ fn an_aborted_record_that_was_read_once_is_not_taken_for_a_truncated_log() {
     assert_eq!(count(&report, "truncated-log"), 0);
 }
 
+/// Recorded on 4.4.0 with `--mixed-protocols`. The broker logged that it converted the empty group, whose generations began again.
+#[test]
+fn a_group_that_changes_its_protocol_while_it_is_empty_begins_its_generations_again() {
+    let report = recorded("unexplained/converted-group");
+    assert_eq!((count(&report, "double-ownership"), count(&report, "zombie-commit")), (0, 0));
+}
+
 /// Recorded on 3.6.0 with `producer.id.expiration.ms=90000`.
 #[test]
 fn a_producer_of_records_with_old_timestamps_may_be_forgotten_and_write_them_twice() {
