@@ -29,7 +29,7 @@ pub(crate) struct Engine {
 }
 
 impl Engine {
-    /// The engine that `DOCKER_HOST` names, or else the first of Docker and Podman that has a socket in its usual place.
+    /// The engine that `DOCKER_HOST` names, or that of Docker's current context, or else the first of Docker and Podman that has a socket in its usual place.
     pub(crate) async fn of_this_machine() -> Result<Engine, String> {
         let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let below = |name: &str, rest: &str| Some(PathBuf::from(variable(name)?).join(rest));
@@ -41,8 +41,11 @@ impl Engine {
             Some("/run/podman/podman.sock".into()),
         ];
         let socket = || usual.into_iter().flatten().find(|path| path.exists());
-        let host =
-            variable("DOCKER_HOST").or_else(|| Some(format!("unix://{}", socket()?.display())));
+        let host = match variable("DOCKER_HOST") {
+            None => of_context().await,
+            named => named,
+        };
+        let host = host.or_else(|| Some(format!("unix://{}", socket()?.display())));
         let host = host.ok_or_else(|| format!("no container engine was found: {HOW_TO_START}"))?;
         Engine::at(&host).await.map_err(|why| format!("{why}; {HOW_TO_START}"))
     }
@@ -137,6 +140,17 @@ impl Engine {
         }
         Ok(true)
     }
+}
+
+/// The address of the context that Docker's client uses, unless that is the default, which exists even without an engine.
+async fn of_context() -> Option<String> {
+    let mut docker = tokio::process::Command::new("docker");
+    docker.args(["context", "inspect", "--format", "{{.Name}} {{.Endpoints.docker.Host}}"]);
+    let output =
+        tokio::time::timeout(GREETING, docker.kill_on_drop(true).output()).await.ok()?.ok()?;
+    let said = String::from_utf8(output.stdout).ok().filter(|_| output.status.success())?;
+    let (name, host) = said.trim().split_once(' ')?;
+    (name != "default").then(|| host.to_owned())
 }
 
 #[expect(

@@ -149,7 +149,7 @@ pub async fn driver(
     let security =
         properties::security(clients.properties.expose()).map_err(RunError::Preflight)?;
     // The first token may take longer than a probe waits.
-    if let Some(Login::Token(source)) = security.login.clone() {
+    if let Some(Login::Token { source, .. }) = security.login.clone() {
         tokio::task::spawn_blocking(move || source()).await?.map_err(RunError::Preflight)?;
     }
     context.probe = probe(security, context.topics.clone(), context.answer_limit);

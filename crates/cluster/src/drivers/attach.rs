@@ -96,12 +96,14 @@ impl ExternalDriver {
         selection: &Selection,
         (bootstrap, limit): (Option<&str>, Duration),
         own: bool,
-        context: RunContext,
+        mut context: RunContext,
     ) -> Result<Self, DriverError> {
         let journal = journal(&context)?;
         let found = Containers::find(selection, (bootstrap, limit), &context, &journal).await;
         let (containers, nodes) = found.map_err(DriverError::Settings)?;
         let own = own || containers.are_disposable();
+        // Clients know no routes, so the proxy gives them addresses that they reach.
+        context.placement.proxy |= !context.probe.security().routes.lock().is_empty();
         Ok(Self {
             containers: Some(Arc::new(containers)),
             ..Self::new("containers", nodes, own, context)

@@ -19,7 +19,9 @@ pub(crate) fn explain(error: &ProbeError, security: &Security) -> String {
             "check that the host and port in -b are right and reachable from here"
         }
         ProbeError::Tls { detail, .. } => of_tls(detail),
-        ProbeError::Authentication { .. } if matches!(security.login, Some(Login::Token(_))) => {
+        ProbeError::Authentication { .. }
+            if matches!(security.login, Some(Login::Token { .. })) =>
+        {
             "check sasl.mechanism and where the token comes from"
         }
         ProbeError::Authentication { .. } => {

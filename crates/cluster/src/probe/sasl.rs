@@ -67,14 +67,15 @@ impl Connection {
             }
             Login::Scram256(by) => self.scram(by, MessageDigest::sha256(), deadline).await,
             Login::Scram512(by) => self.scram(by, MessageDigest::sha512(), deadline).await,
-            Login::Token(source) => {
+            Login::Token { source, extensions } => {
                 let source = source.clone();
                 let token = timeout_at(deadline, tokio::task::spawn_blocking(move || source()));
                 let token =
                     token.await.map_err(|_| Failure::Login("no token came in time".into()))?;
                 let token = token.unwrap_or_else(|panic| Err(panic.to_string()));
-                let message =
-                    format!("n,,\x01auth=Bearer {}\x01\x01", token.map_err(Failure::Login)?);
+                let mut pairs = vec![format!("auth=Bearer {}", token.map_err(Failure::Login)?)];
+                pairs.extend(extensions.iter().map(|(name, value)| format!("{name}={value}")));
+                let message = format!("n,,\x01{}\x01\x01", pairs.join("\x01"));
                 // A broker that accepts the token has nothing to say.
                 let refusal = self.say(message, deadline).await?;
                 if refusal.is_empty() { Ok(()) } else { Err(Failure::Login(refusal)) }

@@ -4,6 +4,8 @@ use super::types::ProbeError;
 use super::wire::Connection;
 use openssl::ssl::SslConnector;
 use openssl::x509::X509VerifyResult;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -19,6 +21,8 @@ pub struct Security {
     pub tls: Option<Tls>,
     /// The login.
     pub login: Option<Login>,
+    /// Where this machine reaches advertised addresses that mean nothing here, such as the names of containers. Clones share them.
+    pub routes: Arc<Mutex<BTreeMap<String, String>>>,
 }
 
 /// The client's side of TLS.
@@ -43,7 +47,12 @@ pub enum Login {
     /// SCRAM-SHA-512.
     Scram512(Password),
     /// OAUTHBEARER.
-    Token(TokenSource),
+    Token {
+        /// Where tokens come from.
+        source: TokenSource,
+        /// The names and values of SASL extensions.
+        extensions: Vec<(String, String)>,
+    },
 }
 
 /// A user and their password.
@@ -63,7 +72,7 @@ impl Login {
             Login::Plain(_) => "PLAIN",
             Login::Scram256(_) => "SCRAM-SHA-256",
             Login::Scram512(_) => "SCRAM-SHA-512",
-            Login::Token(_) => "OAUTHBEARER",
+            Login::Token { .. } => "OAUTHBEARER",
         }
     }
 
@@ -72,7 +81,7 @@ impl Login {
     pub fn user(&self) -> Option<&str> {
         match self {
             Login::Plain(by) | Login::Scram256(by) | Login::Scram512(by) => Some(&by.user),
-            Login::Token(_) => None,
+            Login::Token { .. } => None,
         }
     }
 }
@@ -104,7 +113,9 @@ impl Security {
         address: &str,
         deadline: Instant,
     ) -> Result<Connection, ProbeError> {
-        let stream = open_stream(address, self.tls.as_ref(), deadline).await?;
+        let route = self.routes.lock().get(address).cloned();
+        let stream =
+            open_stream(route.as_deref().unwrap_or(address), self.tls.as_ref(), deadline).await?;
         let mut connection = Connection::over(stream, address, deadline).await?;
         if let Some(login) = &self.login {
             connection.log_in(login, deadline).await?;

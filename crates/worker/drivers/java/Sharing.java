@@ -47,6 +47,8 @@ final class Sharing implements Driver.Client {
         outcomes = reply.putObject("partitions");
         var errors = consumer.commitSync(Driver.timeout(request));
         errors.forEach((one, error) -> outcomes.set("" + one.partition(), error.map(Driver::error).orElse(null)));
+        // Clients before 4.2 call back only in their next call (KAFKA-19827). This one has nothing to send.
+        consumer.commitAsync();
       }
       case "close" -> consumer.close(Driver.timeout(request));
       default -> throw new UnsupportedOperationException(op);

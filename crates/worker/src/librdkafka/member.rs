@@ -3,6 +3,7 @@
 //! librdkafka has no call that returns the generation (classic protocol) or the member's epoch (KIP-848) without unsafe
 //! code, so they are taken from its own `cgrp` debug lines, which go through the same queue as the rebalances, before them.
 
+use super::oauth::Tokens;
 use super::reader::{self, Reader};
 use super::{consumer_config, enable_debug, listed, set_default};
 use crate::client::Setup;
@@ -31,6 +32,13 @@ struct MemberState {
 #[derive(Clone, Default)]
 struct GroupContext {
     state: Arc<Mutex<MemberState>>,
+    tokens: Tokens,
+}
+
+impl super::reader::Context for GroupContext {
+    fn tokens(&self) -> &Tokens {
+        &self.tokens
+    }
 }
 
 impl ClientContext for GroupContext {
@@ -40,7 +48,7 @@ impl ClientContext for GroupContext {
         &self,
         config: Option<&str>,
     ) -> Result<OAuthToken, Box<dyn std::error::Error>> {
-        crate::properties::token::for_librdkafka(config)
+        self.tokens.generate(config)
     }
 
     fn log(&self, level: RDKafkaLogLevel, fac: &str, message: &str) {

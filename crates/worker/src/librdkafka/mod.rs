@@ -1,6 +1,7 @@
 //! librdkafka, the default client library, which runs in this process.
 
 pub(crate) mod member;
+mod oauth;
 pub(crate) mod pair;
 mod reader;
 mod sending;
@@ -10,6 +11,7 @@ use crate::plan::ClientSettings;
 use crate::progress::Progress;
 use crate::properties;
 use crate::recorder::{Draft, Recorder};
+use oauth::Tokens;
 use parking_lot::Mutex;
 use perjury_history::note::Observation;
 use rdkafka::client::{ClientContext, OAuthToken};
@@ -27,6 +29,7 @@ pub struct LogContext {
     epochs: Option<Epochs>,
     /// Set when an EndTxn request gets no answer. librdkafka then sends it again, and the call shows nothing of that.
     has_unanswered_end: Arc<AtomicBool>,
+    tokens: Tokens,
 }
 
 /// Records each new epoch of an idempotent producer. Brokers recognise retries by their sequence numbers, which restart with each
@@ -68,7 +71,7 @@ impl ClientContext for LogContext {
         &self,
         config: Option<&str>,
     ) -> Result<OAuthToken, Box<dyn std::error::Error>> {
-        properties::token::for_librdkafka(config)
+        self.tokens.generate(config)
     }
 
     fn log(&self, level: RDKafkaLogLevel, fac: &str, message: &str) {
@@ -88,6 +91,12 @@ impl ClientContext for LogContext {
 }
 
 impl ConsumerContext for LogContext {}
+
+impl reader::Context for LogContext {
+    fn tokens(&self) -> &Tokens {
+        &self.tokens
+    }
+}
 
 /// Quick reconnects, since brokers restart here by design.
 pub(crate) const COMMON: [(&str, &str); 10] = [

@@ -64,12 +64,16 @@ impl LocalPair {
         set_default(&mut consumer, "enable.partition.eof", "true");
         set_default(&mut consumer, "auto.offset.reset", "error");
         let has_unanswered_end = Arc::<AtomicBool>::default();
+        let tokens = super::Tokens::default();
+        let created: FutureProducer<_> = producer.create_with_context(LogContext {
+            epochs,
+            has_unanswered_end: has_unanswered_end.clone(),
+            tokens: tokens.clone(),
+        })?;
+        tokens.belong_to(created.client());
         Ok(LocalPair {
             topic: topic.topic.clone(),
-            producer: Some(producer.create_with_context(LogContext {
-                epochs,
-                has_unanswered_end: has_unanswered_end.clone(),
-            })?),
+            producer: Some(created),
             portion: sending::portion(&producer),
             consumer: Reader::new(&consumer, LogContext::default())?,
             has_unanswered_end,

@@ -5,6 +5,7 @@
 //! 5476). Runs kill leaders all the time, so only the consumer's own thread makes its calls. Callers wait with a timeout; a
 //! stuck consumer is abandoned with its thread, and its process ends.
 
+use super::oauth::Tokens;
 use crate::outcome::{self, PollError};
 use crate::payload;
 use crate::seam::{AskError, Polled, Received, STUCK};
@@ -30,6 +31,11 @@ pub(crate) const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 
 type Job<C> = Box<dyn FnOnce(&BaseConsumer<C>) + Send>;
 
+/// The context of a [`Reader`].
+pub(crate) trait Context: ConsumerContext + 'static {
+    fn tokens(&self) -> &Tokens;
+}
+
 /// The consumer, and the way to its thread.
 pub(crate) struct Reader<C: ConsumerContext + 'static> {
     jobs: Sender<Job<C>>,
@@ -39,8 +45,12 @@ pub(crate) struct Reader<C: ConsumerContext + 'static> {
 
 impl<C: ConsumerContext + 'static> Reader<C> {
     /// Creates the consumer and its thread. No connection is made yet.
-    pub(crate) fn new(config: &ClientConfig, context: C) -> KafkaResult<Self> {
+    pub(crate) fn new(config: &ClientConfig, context: C) -> KafkaResult<Self>
+    where
+        C: Context,
+    {
         let consumer = BaseConsumer::from_config_and_context(config, context)?;
+        consumer.context().tokens().belong_to(consumer.client());
         let (jobs, asked) = mpsc::channel::<Job<C>>();
         let needs_token = config.get("sasl.oauthbearer.config").is_some();
         let work = move || {

@@ -19,9 +19,6 @@ pub(super) fn properties(text: &str) -> Result<BTreeMap<String, String>, String>
         _ if options.get("tokenauth") == Some(&"true") => {
             return Err(wrong("delegation tokens are not supported"));
         }
-        _ if options.keys().any(|name| name.starts_with("extension_")) => {
-            return Err(wrong("SASL extensions are not supported"));
-        }
         "PlainLoginModule" | "ScramLoginModule" => {
             if let Some(name) =
                 ["username", "password"].iter().find(|name| !options.contains_key(*name))
@@ -53,7 +50,13 @@ pub(super) fn properties(text: &str) -> Result<BTreeMap<String, String>, String>
     let file = options
         .get("oauth.access.token.location")
         .map(|path| ("sasl.oauthbearer.token.endpoint.url".into(), format!("file:{path}")));
-    Ok(names.iter().filter_map(given).chain(file).collect())
+    let extension = |(name, value): (&&str, &&str)| {
+        Some(format!("{}={value}", name.strip_prefix("extension_")?))
+    };
+    let extensions = Vec::from_iter(options.iter().filter_map(extension)).join(",");
+    let extensions =
+        (!extensions.is_empty()).then(|| (super::token::EXTENSIONS.into(), extensions));
+    Ok(names.iter().filter_map(given).chain(file).chain(extensions).collect())
 }
 
 enum Word {
@@ -122,12 +125,17 @@ mod tests {
     }
 
     #[test]
+    fn extensions_become_the_property_of_librdkafka() {
+        let all = properties("OAuthBearerLoginModule required extension_a='b' extension_c=d;");
+        assert_eq!(all.unwrap()["sasl.oauthbearer.extensions"], "a=b,c=d");
+    }
+
+    #[test]
     fn what_is_wrong_is_named_without_the_secret() {
         for (text, why) in [
             ("PlainLoginModule required username=a password=\"hunter2;", "quotation"),
             ("PlainLoginModule required password=hunter2;", "no username"),
             ("ScramLoginModule required username=a password=hunter2 tokenauth=true;", "delegation"),
-            ("OAuthBearerLoginModule required clientSecret=hunter2 extension_a=b;", "extensions"),
             ("hunter2", "only PlainLoginModule"),
         ] {
             let error = properties(text).unwrap_err();

@@ -216,11 +216,12 @@ pub(super) fn known(name: &str) -> Result<(), String> {
 }
 
 /// Properties of TLS and SASL, some of which Perjury reads instead of librdkafka.
-const SECURITY: [&str; 22] = [
+const SECURITY: [&str; 23] = [
     "bootstrap.servers",
     "sasl.jaas.config",
     "sasl.oauthbearer.client.id",
     "sasl.oauthbearer.client.secret",
+    "sasl.oauthbearer.extensions",
     "sasl.oauthbearer.header.urlencode",
     "sasl.oauthbearer.scope",
     "sasl.oauthbearer.token.command",

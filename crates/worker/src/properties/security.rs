@@ -88,7 +88,8 @@ pub fn uses_tokens(properties: &BTreeMap<String, String>) -> bool {
 pub fn security(properties: &BTreeMap<String, String>) -> Result<Security, String> {
     let resolved = Resolved::of(properties)?;
     let tls = resolved.uses("SSL").then(|| resolved.tls()).transpose()?;
-    Ok(Security { tls, login: resolved.uses("SASL").then(|| resolved.login()).transpose()? })
+    let login = resolved.uses("SASL").then(|| resolved.login()).transpose()?;
+    Ok(Security { tls, login, ..Security::default() })
 }
 
 /// Finds mistakes in the protocol, the stores and the login, without the time that loading the system's authorities takes.
@@ -234,12 +235,10 @@ impl<'a> Resolved<'a> {
             "PLAIN" => return password().map(Login::Plain),
             "SCRAM-SHA-256" => return password().map(Login::Scram256),
             "SCRAM-SHA-512" => return password().map(Login::Scram512),
-            "OAUTHBEARER" if self.get("sasl.oauthbearer.extensions").is_some() => {
-                "SASL extensions are not supported"
-            }
             "OAUTHBEARER" => {
                 let source = Source::of(self.given)?;
-                return Ok(Login::Token(Arc::new(move || Ok(source.token()?.text))));
+                let (extensions, token) = (source.extensions()?, move || Ok(source.token()?.text));
+                return Ok(Login::Token { source: Arc::new(token), extensions });
             }
             "GSSAPI" => {
                 "Kerberos (GSSAPI, the default) is not supported; PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER are"

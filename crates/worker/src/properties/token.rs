@@ -4,7 +4,6 @@ use super::resolve;
 use openssl::base64::{decode_block, encode_block};
 use parking_lot::Mutex;
 use perjury_secrets::Private;
-use rdkafka::client::OAuthToken;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -14,6 +13,7 @@ use ureq::tls::{Certificate, TlsConfig};
 
 const COMMAND: &str = "sasl.oauthbearer.token.command";
 const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
+pub(super) const EXTENSIONS: &str = "sasl.oauthbearer.extensions";
 const ID: &str = "sasl.oauthbearer.client.id";
 const SECRET: &str = "sasl.oauthbearer.client.secret";
 const ENCODES: &str = "sasl.oauthbearer.header.urlencode";
@@ -29,24 +29,14 @@ static TOKENS: Mutex<BTreeMap<Source, Token>> = Mutex::new(BTreeMap::new());
 
 /// The properties that say where tokens come from. Secrets are references.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Source(BTreeMap<String, String>);
+pub(crate) struct Source(BTreeMap<String, String>);
 
 /// A token, with times since 1970.
 #[derive(Clone)]
-pub(super) struct Token {
-    pub(super) text: String,
+pub(crate) struct Token {
+    pub(crate) text: String,
     renewed_at: Duration,
-    expires_at: Duration,
-}
-
-/// Answers librdkafka's request for a token. `config` is its `sasl.oauthbearer.config`.
-pub(crate) fn for_librdkafka(
-    config: Option<&str>,
-) -> Result<OAuthToken, Box<dyn std::error::Error>> {
-    let token = serde_json::from_str::<Source>(config.unwrap_or_default())?.token()?;
-    let lifetime_ms = i64::try_from(token.expires_at.as_millis())?;
-    // Only the broker derives the principal; librdkafka merely wants one.
-    Ok(OAuthToken { token: token.text, principal_name: "perjury".into(), lifetime_ms })
+    pub(crate) expires_at: Duration,
 }
 
 impl Source {
@@ -66,7 +56,7 @@ impl Source {
     }
 
     /// A token with at least half of its life left. Blocks.
-    pub(super) fn token(&self) -> Result<Token, String> {
+    pub(crate) fn token(&self) -> Result<Token, String> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let mut known = TOKENS.lock();
         if let Some(token) = known.get(self).filter(|token| now < token.renewed_at) {
@@ -84,6 +74,22 @@ impl Source {
         let token = Token { text, renewed_at: now + life / 2, expires_at: now + life };
         known.insert(self.clone(), token.clone());
         Ok(token)
+    }
+
+    /// The SASL extensions that go with each token (RFC 7628, section 3.1).
+    pub(crate) fn extensions(&self) -> Result<Vec<(String, String)>, String> {
+        let one = |pair: &str| {
+            let (name, value) = pair.trim().split_once('=')?;
+            let is_name =
+                !["", "auth"].contains(&name) && name.chars().all(|c| c.is_ascii_alphabetic());
+            let is_value = !value.is_empty() && value.chars().all(|c| (' '..='~').contains(&c));
+            (is_name && is_value).then(|| (name.to_owned(), value.to_owned()))
+        };
+        let all = self.get(EXTENSIONS)?.unwrap_or_default();
+        let pairs = all.split(',').filter(|pair| !pair.trim().is_empty());
+        pairs.map(one).collect::<Option<_>>().ok_or_else(|| {
+            format!("{EXTENSIONS} must be NAME=VALUE,…, with names of letters and values in ASCII")
+        })
     }
 
     fn get(&self, name: &str) -> Result<Option<String>, String> {

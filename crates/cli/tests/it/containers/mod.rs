@@ -108,6 +108,48 @@ fn a_compose_files_cluster_survives_a_leader_kill_and_nothing_stays_behind() {
 
 #[test]
 #[ignore = "needs Podman: cargo xtask containers"]
+fn brokers_may_advertise_the_names_of_their_containers_and_a_stopped_copy_may_have_these() {
+    let (_turn, podman) = (alone(), Podman::with_kafka());
+    let mut text = std::fs::read_to_string(compose()).unwrap();
+    for n in 1..=3 {
+        text = text
+            .replace(&format!("OUTSIDE://127.0.0.1:{n}9092"), &format!("OUTSIDE://shop-{n}:9092"));
+        text = text.replace(
+            &format!("  kafka-{n}:\n"),
+            &format!("  kafka-{n}:\n    container_name: shop-{n}\n"),
+        );
+    }
+    std::fs::write(podman.path("shop.yaml"), text).unwrap();
+    podman.said(&format!(
+        "create --name shop-2 apache/kafka:{}",
+        perjury_cluster::drivers::kafka::DEFAULT_VERSION
+    ));
+    let args = format!("run --compose shop.yaml {LOAD} --time-limit 22s");
+    let report = report(&mut command(&podman, &args, &["kill leader at 3s for 14s"]));
+    assert_eq!(report["verdict"], "valid");
+    assert_eq!(report["coverage"]["leader_kills"], 1);
+    assert_eq!(podman.all(), ["shop-2"]);
+}
+
+#[test]
+fn the_engine_is_that_of_dockers_context() {
+    let home = tempfile::tempdir().unwrap();
+    let socket = format!("unix://{}/chosen", home.path().display());
+    let docker = |args: &[&str]| {
+        Command::new("docker").env("DOCKER_CONFIG", home.path()).arg("context").args(args).output()
+    };
+    if docker(&["create", "mine", "--docker", &format!("host={socket}")]).is_err() {
+        return crate::support::left_out("Docker's client is not installed");
+    }
+    let mut run = binary();
+    run.env("DOCKER_CONFIG", home.path()).env("DOCKER_CONTEXT", "mine").env_remove("DOCKER_HOST");
+    let output =
+        ended(run.args(["run", "--container", "a", "--store"]).arg(home.path().join("store")));
+    assert!(stderr(&output).contains(&socket), "{}", stderr(&output));
+}
+
+#[test]
+#[ignore = "needs Podman: cargo xtask containers"]
 fn an_unclean_election_is_explained_from_the_containers_logs_and_from_their_files() {
     let (_turn, podman) = (alone(), Podman::with_kafka());
     let args = format!(

@@ -198,7 +198,7 @@ fn ways(broker: &Broker, endpoint: &str) -> Vec<(&'static str, String)> {
     };
     let inline = std::fs::read_to_string(&pem).unwrap().replace('\r', "").replace('\n', " \\\n");
     let client = format!(
-        "OAuthBearerLoginModule required clientId=service clientSecret=\"{BOBS}\" scope=kafka;"
+        "OAuthBearerLoginModule required clientId=service clientSecret=\"{BOBS}\" scope=kafka extension_logicalCluster=lkc-1;"
     );
     vec![
         open("PLAIN", format!("sasl.username=bob\n-X sasl.password=file:{word}")),

@@ -1,13 +1,14 @@
 //! Finds the brokers among containers, and the listener by which this machine reaches them.
 //!
 //! No image and no variable is recognised: a broker is what answers Kafka's protocol. A listener is usable if every address that it
-//! advertises answers and belongs to one of the containers, by a published port or by the container's own address.
+//! advertises answers and belongs to one of the containers, by a published port or by the container's own address. Failing that,
+//! a listener will do that advertises the containers' names, which are then routed to such addresses.
 
 use super::logs;
 use crate::engine::{Engine, PROJECT, said};
 use crate::node::NodeId;
-use crate::probe::{Broker, MetadataProbe, ProbeError, explain};
-use bollard::models::ContainerInspectResponse;
+use crate::probe::{Broker, ClusterMetadata, MetadataProbe, ProbeError, explain};
+use bollard::models::{ContainerInspectResponse, PortBinding};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -25,7 +26,13 @@ pub(super) struct Container {
     pub(super) removes_itself: bool,
     /// A folder or a volume that it can write to, and that is not its project's own.
     pub(super) users_data: Option<String>,
+    /// Its `stop_grace_period`.
+    pub(super) stop_seconds: i32,
     exit_code: i64,
+    /// What other containers call it.
+    names: BTreeSet<String>,
+    /// Its ports that are published at one that the user chose, with their addresses. Others change when it is restarted.
+    fixed: BTreeMap<u16, String>,
     /// Its published ports, each with the address at which this machine reaches it.
     published: BTreeMap<u16, String>,
     /// Its own addresses, and the ports that it declares.
@@ -44,23 +51,29 @@ impl From<ContainerInspectResponse> for Container {
             .iter()
             .filter(|(port, _)| number(port).is_some())
             .flat_map(|(_, all)| all.iter().flatten());
-        let published = bound.filter_map(|binding| {
-            let host = match binding.host_ip.as_deref().unwrap_or_default() {
-                "" | "0.0.0.0" | "::" => "127.0.0.1".to_owned(),
-                host if host.contains(':') => format!("[{host}]"),
-                host => host.to_owned(),
-            };
-            Some((binding.host_port.as_deref()?.parse().ok()?, host))
+        let published = bound.filter_map(outside);
+        let (config, host_config) =
+            (all.config.unwrap_or_default(), all.host_config.unwrap_or_default());
+        let fixed = host_config.port_bindings.iter().flatten().filter_map(|(port, all)| {
+            let (outer, host) = all.iter().flatten().find_map(outside)?;
+            Some((number(port)?, format!("{host}:{outer}")))
         });
-        let hosts = network.networks.into_iter().flatten().filter_map(|(_, at)| at.ip_address);
+        let networks = network.networks.unwrap_or_default();
+        let hosts = networks.values().filter_map(|at| at.ip_address.clone());
+        let name = all.name.unwrap_or_default().trim_start_matches('/').to_owned();
+        let aliases = networks.values().flat_map(|at| at.aliases.iter().flatten().cloned());
         Container {
             id: all.id.unwrap_or_default(),
-            name: all.name.unwrap_or_default().trim_start_matches('/').to_owned(),
-            image: without_registry(
-                &all.config.and_then(|config| config.image).unwrap_or_default(),
-            ),
+            names: aliases.chain(config.hostname).chain([name.clone()]).collect(),
+            name,
+            image: without_registry(&config.image.unwrap_or_default()),
+            stop_seconds: config
+                .stop_timeout
+                .and_then(|seconds| seconds.try_into().ok())
+                .unwrap_or(0),
+            fixed: fixed.collect(),
             runs: state.running == Some(true),
-            removes_itself: all.host_config.and_then(|config| config.auto_remove) == Some(true),
+            removes_itself: host_config.auto_remove == Some(true),
             users_data,
             exit_code: state.exit_code.unwrap_or(0),
             published: published.collect(),
@@ -68,6 +81,16 @@ impl From<ContainerInspectResponse> for Container {
             exposed: ports.keys().filter_map(number).collect(),
         }
     }
+}
+
+/// The port and the host at which this machine reaches a published port.
+fn outside(binding: &PortBinding) -> Option<(u16, String)> {
+    let host = match binding.host_ip.as_deref().unwrap_or_default() {
+        "" | "0.0.0.0" | "::" => "127.0.0.1".to_owned(),
+        host if host.contains(':') => format!("[{host}]"),
+        host => host.to_owned(),
+    };
+    Some((binding.host_port.as_deref()?.parse().ok().filter(|port| *port != 0)?, host))
 }
 
 fn users_data(all: &ContainerInspectResponse) -> Option<String> {
@@ -162,6 +185,21 @@ fn matched(brokers: &[Broker], all: &[Container]) -> Result<Found, String> {
     Ok(found)
 }
 
+/// Gives each broker the one container that has its advertised name, and the address at which this machine reaches that port.
+fn named(brokers: &[Broker], all: &[Container]) -> Option<Found> {
+    let mut found = Found::new();
+    for Broker { id, host, port } in brokers {
+        let [it] = Vec::from_iter(all.iter().filter(|it| it.names.contains(host)))[..] else {
+            return None;
+        };
+        let own = || Some(format!("{}:{port}", it.hosts.first()?));
+        let address = it.fixed.get(&u16::try_from(*port).ok()?).cloned().or_else(own)?;
+        found.values().all(|(_, other)| other != it).then_some(())?;
+        found.insert(*id, (address, it.clone()));
+    }
+    Some(found)
+}
+
 /// A search for brokers.
 pub(super) struct Search<'a> {
     pub(super) engine: &'a Engine,
@@ -237,12 +275,17 @@ impl Search<'_> {
             None => all.iter().flat_map(Container::doors).collect(),
         };
         let (mut silent, mut unusable, security) = (Vec::new(), None, self.probe.security());
+        let mut by_name = None;
+        security.routes.lock().clear();
         for door in doors {
             match self.probe.metadata(&door).await {
-                Ok(metadata) => match self.usable(&metadata.brokers, all).await {
-                    Ok(found) => return Ok(Ok(found)),
-                    Err(why) => unusable = Some(format!("at {door}, {why}")),
-                },
+                Ok(ClusterMetadata { brokers, .. }) => {
+                    match self.usable(matched(&brokers, all)).await {
+                        Ok(found) => return Ok(Ok(found)),
+                        Err(why) => unusable = Some(format!("at {door}, {why}")),
+                    }
+                    by_name = by_name.or(named(&brokers, all).map(|found| (found, brokers)));
+                }
                 // Repeated attempts may lock the account.
                 Err(error @ ProbeError::Authentication { .. }) => {
                     return Err(explain(&error, &security));
@@ -250,12 +293,19 @@ impl Search<'_> {
                 Err(error) => silent.push(explain(&error, &security)),
             }
         }
+        if let Some((found, brokers)) = by_name {
+            let route = |one: &Broker| {
+                Some((format!("{}:{}", one.host, one.port), found.get(&one.id)?.0.clone()))
+            };
+            security.routes.lock().extend(brokers.iter().filter_map(route));
+            return Ok(self.usable(Ok(found)).await);
+        }
         let silent = (!silent.is_empty()).then(|| silent.join("; "));
         Ok(Err(unusable.or(silent).unwrap_or_else(|| "they publish no port".into())))
     }
 
-    async fn usable(&self, brokers: &[Broker], all: &[Container]) -> Result<Found, String> {
-        let found = matched(brokers, all)?;
+    async fn usable(&self, found: Result<Found, String>) -> Result<Found, String> {
+        let found = found?;
         for (id, (address, _)) in &found {
             let answer = self.probe.metadata(address).await;
             answer.map_err(|error| {

@@ -7,6 +7,7 @@ use crate::local::RunContext;
 use crate::logs::LogCapture;
 use crate::node::NodeId;
 use crate::undo::UndoJournal;
+use serde_json::{Map, Value, json};
 use std::io;
 use std::path::Path;
 use std::process::ExitStatus;
@@ -30,11 +31,7 @@ pub(super) async fn up(
     let unheard = EventBus::new(context.events.clock());
     let capture = LogCapture::new(NodeId(0), context.run_dir.join("compose"), unheard);
     let run = async |words: &[&str], more: &[&str]| -> io::Result<ExitStatus> {
-        let mut command = Command::new(words[0]);
-        command.args(&words[1..]).args(more).env("DOCKER_HOST", &engine.host);
-        // It would take precedence over DOCKER_HOST.
-        command.env_remove("DOCKER_CONTEXT");
-        let mut helper = Helper::start(&mut command, journal)?;
+        let mut helper = Helper::start(command(engine, words).args(more), journal)?;
         capture.pump_both(&mut helper.child).await?;
         helper.child.wait().await
     };
@@ -47,7 +44,15 @@ pub(super) async fn up(
             continue;
         }
         capture.ring().clear();
-        let more = ["--project-name", project, "--file", &file.to_string_lossy(), "up", "--detach"];
+        let (path, renaming) = (file.to_string_lossy(), context.run_dir.join("compose-names.json"));
+        let renaming = renaming.to_string_lossy();
+        let mut more = vec!["--project-name", project, "--file", &path];
+        if let Some(services) = renamed(engine, command(engine, words).args(&more), project).await {
+            let text = json!({ "services": services }).to_string();
+            std::fs::write(&*renaming, text).map_err(|error| format!("{renaming}: {error}"))?;
+            more.extend(["--file", &renaming]);
+        }
+        more.extend(["up", "--detach"]);
         let why = match tokio::time::timeout(LIMIT, run(words, &more)).await {
             // podman-compose reports success even if it could start nothing.
             Ok(Ok(status)) if status.success() && !is_empty(engine, project).await => return Ok(()),
@@ -59,6 +64,46 @@ pub(super) async fn up(
     }
     Err("--compose needs Docker Compose, or podman-compose with Podman: neither is installed"
         .into())
+}
+
+fn command(engine: &Engine, words: &[&str]) -> Command {
+    let mut command = Command::new(words[0]);
+    // A context would take precedence over DOCKER_HOST.
+    command.args(&words[1..]).env("DOCKER_HOST", &engine.host).env_remove("DOCKER_CONTEXT");
+    command
+}
+
+/// Settings for the services whose `container_name` another container has, such as one of the user's own stopped stack. They get the
+/// project's name before it, and keep it within their networks.
+async fn renamed(
+    engine: &Engine,
+    compose: &mut Command,
+    project: &str,
+) -> Option<Map<String, Value>> {
+    // It may print secrets, so it is not captured. If it fails, `up` says why.
+    let printed = compose.arg("config").kill_on_drop(true).output();
+    let printed = tokio::time::timeout(LIMIT, printed).await.ok()?.ok()?;
+    let all: Value = serde_yaml_ng::from_slice(&printed.stdout).ok()?;
+    let mut services = Map::new();
+    for (service, settings) in all["services"].as_object()? {
+        let Some(name) = settings["container_name"].as_str() else { continue };
+        if engine.api.inspect_container(name, None).await.is_err() {
+            continue;
+        }
+        let mut own = json!({ "container_name": format!("{project}-{name}") });
+        let networks: Vec<&str> = match &settings["networks"] {
+            // A service is known by its own name anyway.
+            _ if name == service => Vec::new(),
+            Value::Object(all) => all.keys().map(String::as_str).collect(),
+            Value::Array(all) => all.iter().filter_map(Value::as_str).collect(),
+            _ => vec!["default"],
+        };
+        for network in networks {
+            own["networks"][network] = json!({ "aliases": [name] });
+        }
+        services.insert(service.clone(), own);
+    }
+    (!services.is_empty()).then_some(services)
 }
 
 async fn is_empty(engine: &Engine, project: &str) -> bool {

@@ -22,7 +22,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How many seconds a broker gets to hand over its partitions before SIGKILL follows SIGTERM.
+/// How many seconds a broker gets to hand over its partitions before SIGKILL follows SIGTERM, unless its container asks for more.
 const STOP_SECONDS: i32 = 15;
 
 /// Which containers are meant.
@@ -167,11 +167,10 @@ impl Containers {
             }
             Action::Stop => {
                 self.note(node, ContainerChange::Stopped { id })?;
-                api.stop_container(
-                    &it.id,
-                    Some(StopContainerOptions { signal: None, t: Some(STOP_SECONDS) }),
-                )
-                .await
+                let seconds = it.stop_seconds.max(STOP_SECONDS);
+                let limit = Duration::from_secs(seconds.unsigned_abs().into()) + api.timeout();
+                let options = StopContainerOptions { signal: None, t: Some(seconds) };
+                api.clone().with_timeout(limit).stop_container(&it.id, Some(options)).await
             }
             Action::Pause => {
                 self.note(node, ContainerChange::Paused { id })?;
