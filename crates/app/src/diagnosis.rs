@@ -1,75 +1,79 @@
 //! Why a trial could not come to its end, in words for the application's author and with its own output.
 
+use crate::fixture::Fixture;
 use crate::plan::pairs;
-use crate::stage::Stage;
+use crate::trouble::{Trouble, harness, trouble};
+use perjury_effects::{Counts, Input, Stall};
 use perjury_history::wire::{Api, Request, topic_of};
 use perjury_report::words;
 use perjury_secrets::Private;
 use std::collections::BTreeSet;
-use std::fmt::Display;
 use std::time::Duration;
-
-pub(crate) use perjury_report::report::ReasonDetail as Trouble;
 
 /// How long a process may idle before its first connection.
 const CONNECTING: Duration = Duration::from_secs(6);
 const LINES: usize = 4;
 const LINE_CHARS: usize = 200;
 
-fn trouble(code: &str, message: &str) -> Trouble {
-    Trouble {
-        code: code.into(),
-        message: perjury_secrets::Secrets::new().text(message).into_owned(),
-    }
-}
-
-fn with_output(stage: &Stage<'_>, code: &str, message: &str) -> Trouble {
+fn last_output(fixture: &Fixture<'_>) -> Option<String> {
     // A stack trace of Java or Go ends in indented frames, which say less than the line above them.
-    let mut lines = stage.output.ring().tail(200);
+    let mut lines = fixture.output.ring().tail(200);
     lines.retain(|line| !line.trim().is_empty() && !line.starts_with('\t'));
     let last = lines[lines.len().saturating_sub(LINES)..].iter();
     let last: Vec<String> =
         last.map(|line| line.trim().chars().take(LINE_CHARS).collect()).collect();
-    match last.is_empty() {
-        true => trouble(code, &format!("{message} It printed nothing.")),
-        false => trouble(
-            code,
-            &format!("{message} Its last output: {}", Private::quote(&last.join(" | "))),
-        ),
+    let text = perjury_secrets::Secrets::new().text(&last.join(" | ")).into_owned();
+    (!last.is_empty()).then(|| Private::quote(&text))
+}
+
+fn with_output(fixture: &Fixture<'_>, code: &str, message: &str) -> Trouble {
+    match last_output(fixture) {
+        None => trouble(code, &format!("{message} It printed nothing.")),
+        Some(output) => trouble(code, &format!("{message} Its last output: {output}")),
     }
 }
 
-/// A failure that is Perjury's own.
-pub(crate) fn harness(error: impl Display) -> Trouble {
-    // It may name a file or a template.
-    let error = Private::quote(&error.to_string());
-    trouble("client-error", &format!("Perjury could not conduct a trial. The reason: {error}."))
+/// That the application has not worked for so long, if a fault came before.
+pub(crate) fn stall(
+    fixture: &Fixture<'_>,
+    lasted: Duration,
+    exit: Option<&str>,
+) -> Option<Box<Stall>> {
+    let (log, got) = (fixture.log.lock(), Counts::of(&fixture.reader.effects()));
+    // Of a state without commits, nothing tells which records it has.
+    let is_known = !fixture.cx.plan.effects.is_empty() || log.last_commit.is_some();
+    let waits = |one: &&Input| is_known && got.total(one.id) == 0 && !log.is_committed(one);
+    log.trial.is_reached().then(|| {
+        Box::new(Stall {
+            ms: u64::try_from(lasted.as_millis()).unwrap_or(u64::MAX),
+            waiting: log.trial.inputs.iter().filter(waits).count() as u64,
+            exit: exit.map(str::to_owned),
+            output: last_output(fixture),
+        })
+    })
 }
 
-pub(crate) fn interrupted() -> Trouble {
-    trouble("interrupted", "The trials were interrupted.")
-}
-
-pub(crate) fn reset_failed(why: &str) -> Trouble {
-    trouble("reset-failed", &format!("The command of --reset failed. It ended with {why}"))
-}
-
-pub(crate) fn exited(stage: &Stage<'_>, how: &str) -> Trouble {
-    let message = match (stage.fed, stage.board.lock().trial.point.is_some()) {
-        (0, _) => format!(
-            "The application ended ({how}) before it read its input. It must keep running in the foreground."
+pub(crate) fn exited(fixture: &Fixture<'_>, how: &str) -> Trouble {
+    let (has_read, is_reached) = {
+        let trial = &fixture.log.lock().trial;
+        let has_connected = fixture.cx.partitions.is_empty() || trial.requests().next().is_some();
+        (fixture.fed > 0 && has_connected, trial.is_reached())
+    };
+    let message = match (is_reached, has_read) {
+        (true, _) => format!("The application ended ({how}) each time that it was started again."),
+        (false, false) => format!(
+            "The application ended ({how}) before it read its input. It must run in the foreground."
         ),
-        (_, false) => format!(
+        (false, true) => format!(
             "The application ended ({how}) without any fault. If it cannot parse its input, give --value or --schema."
         ),
-        (_, true) => format!("The application ended ({how}) each time that it was started again."),
     };
-    with_output(stage, "application-exited", &message)
+    with_output(fixture, "application-exited", &message)
 }
 
-pub(crate) fn endless(stage: &Stage<'_>) -> Trouble {
+pub(crate) fn endless(fixture: &Fixture<'_>) -> Trouble {
     with_output(
-        stage,
+        fixture,
         "endless-effects",
         "The application loops: its results keep changing, although it gets no further in its input. Check that it commits the offset of the \
          next record, and that --state shows no clock.",
@@ -77,24 +81,30 @@ pub(crate) fn endless(stage: &Stage<'_>) -> Trouble {
 }
 
 /// Why the application has not begun, if it has had its time.
-pub(crate) fn of_start(stage: &Stage<'_>) -> Option<Trouble> {
-    let is_rehearsal = stage.board.lock().trial.point.is_none();
-    if let Some(trouble) = of_feed(stage)
-        .filter(|_| (is_rehearsal || stage.fed == 0) && stage.quiet() >= stage.patience)
+pub(crate) fn of_start(fixture: &Fixture<'_>) -> Option<Trouble> {
+    if fixture.log.lock().trial.is_reached() {
+        return None;
+    }
+    let is_rehearsal = fixture.log.lock().trial.point.is_none();
+    if let Some(trouble) = of_feed(fixture)
+        .filter(|_| (is_rehearsal || fixture.fed == 0) && fixture.quiet() >= fixture.patience)
     {
         return Some(trouble);
     }
-    let is_connected = stage.lives.iter().any(|life| life.watch.seen.lock().is_connected);
-    let limit =
-        if is_connected { stage.patience } else { stage.cx.plan.patience().unwrap_or(CONNECTING) };
-    (stage.feeder.ordered == 0 && stage.quiet() >= limit).then(|| not_ready(stage))
+    let is_connected = fixture.processes.iter().any(|process| process.tap.seen.lock().is_connected);
+    let limit = if is_connected {
+        fixture.patience
+    } else {
+        fixture.cx.plan.patience().unwrap_or(CONNECTING)
+    };
+    (fixture.feeder.ordered == 0 && fixture.quiet() >= limit).then(|| not_ready(fixture))
 }
 
-fn of_feed(stage: &Stage<'_>) -> Option<Trouble> {
-    let why = stage.feeder.status().failure?;
-    Some(match stage.cx.plan.feed {
+fn of_feed(fixture: &Fixture<'_>) -> Option<Trouble> {
+    let why = fixture.feeder.status().failure?;
+    Some(match fixture.cx.plan.feed {
         Some(_) => with_output(
-            stage,
+            fixture,
             "feed-failed",
             &format!("The command of --feed keeps failing. It ended with {why}."),
         ),
@@ -103,13 +113,13 @@ fn of_feed(stage: &Stage<'_>) -> Option<Trouble> {
 }
 
 /// What shows at once that a rehearsal is in vain: a service that is not there, or a request that is not served.
-pub(crate) fn of_connections(stage: &Stage<'_>) -> Option<Trouble> {
-    let board = stage.board.lock();
-    if board.trial.point.is_some() {
+pub(crate) fn of_connections(fixture: &Fixture<'_>) -> Option<Trouble> {
+    let log = fixture.log.lock();
+    if log.trial.point.is_some() {
         return None;
     }
     if let Some((name, why)) =
-        stage.lives.iter().find_map(|life| life.watch.seen.lock().unreachable.clone())
+        fixture.processes.iter().find_map(|process| process.tap.seen.lock().unreachable.clone())
     {
         return Some(trouble(
             "downstream-unreachable",
@@ -119,7 +129,7 @@ pub(crate) fn of_connections(stage: &Stage<'_>) -> Option<Trouble> {
             ),
         ));
     }
-    let why = board.trial.requests().find_map(|request| match request {
+    let why = log.trial.requests().find_map(|request| match request {
         Request::Unreadable { why } => Some(why),
         _ => None,
     })?;
@@ -130,10 +140,12 @@ pub(crate) fn of_connections(stage: &Stage<'_>) -> Option<Trouble> {
 }
 
 /// A service that got no call would be spared every fault.
-pub(crate) fn of_services(stage: &Stage<'_>) -> Option<Trouble> {
-    let is_unused =
-        |name: &&str| !stage.board.lock().steps.contains_key(&Api::Call((*name).to_owned()));
-    let name = pairs(&stage.cx.plan.downstream).into_keys().find(is_unused)?;
+pub(crate) fn of_services(fixture: &Fixture<'_>) -> Option<Trouble> {
+    let is_unused = |name: &&str| {
+        let (log, api) = (fixture.log.lock(), Api::Call((*name).to_owned()));
+        !log.steps.contains_key(&api) && !log.early_calls.contains_key(&api)
+    };
+    let name = pairs(&fixture.cx.plan.downstream).into_keys().find(is_unused)?;
     Some(trouble(
         "downstream-unused",
         &format!(
@@ -150,20 +162,21 @@ pub(crate) fn quoted(result: &[u8]) -> String {
     Private::quote(&format!("{beginning:?}"))
 }
 
-pub(crate) fn not_ready(stage: &Stage<'_>) -> Trouble {
-    if let Some(trouble) = of_feed(stage) {
+pub(crate) fn not_ready(fixture: &Fixture<'_>) -> Trouble {
+    if let Some(trouble) = of_feed(fixture) {
         return trouble;
     }
-    let seconds = stage.quiet().as_secs();
-    if stage.lives.iter().any(|life| !life.watch.seen.lock().is_connected) {
+    let seconds = fixture.quiet().as_secs();
+    if fixture.processes.iter().any(|process| !process.tap.seen.lock().is_connected) {
         let message = format!(
             "The application did not connect, and idled for {seconds} s. It must use the address in KAFKA_BOOTSTRAP_SERVERS or \
              {{bootstrap}}, without TLS; for a fixed one on localhost, give --port. If it starts slowly, raise --patience."
         );
-        return with_output(stage, "application-not-connected", &message);
+        return with_output(fixture, "application-not-connected", &message);
     }
-    let unread = stage.unread();
-    let fetched = stage.lives.iter().flat_map(|life| life.watch.seen.lock().fetched.clone());
+    let unread = fixture.unread();
+    let fetched =
+        fixture.processes.iter().flat_map(|process| process.tap.seen.lock().fetched.clone());
     let fetched = Vec::from_iter(fetched.collect::<BTreeSet<String>>());
     let hint = match &fetched[..] {
         [] => "Check the topics of --input. If it only produces, give --feed in their place."
@@ -180,15 +193,15 @@ pub(crate) fn not_ready(stage: &Stage<'_>) -> Trouble {
             words::list_some(&unread, 4)
         ),
     };
-    with_output(stage, "application-not-reading", &message)
+    with_output(fixture, "application-not-reading", &message)
 }
 
 /// Why the effects cannot be matched to their input, if they cannot.
-pub(crate) fn of_effects(stage: &Stage<'_>) -> Option<Trouble> {
-    let odd = &stage.reader.oddities;
+pub(crate) fn of_effects(fixture: &Fixture<'_>) -> Option<Trouble> {
+    let odd = &fixture.reader.oddities;
     if let Some(why) = odd.failures.values().next() {
         return Some(with_output(
-            stage,
+            fixture,
             "effects-unreadable",
             &format!("The effects cannot be read. {why}."),
         ));
@@ -200,11 +213,11 @@ pub(crate) fn of_effects(stage: &Stage<'_>) -> Option<Trouble> {
     Some(trouble("effects-ambiguous", &message))
 }
 
-pub(crate) fn no_effects(stage: &Stage<'_>) -> Trouble {
-    let odd = &stage.reader.oddities;
+pub(crate) fn no_effects(fixture: &Fixture<'_>) -> Trouble {
+    let odd = &fixture.reader.oddities;
     let written: BTreeSet<String> = {
-        let board = stage.board.lock();
-        let topics = board.trial.requests().filter_map(|request| match request {
+        let log = fixture.log.lock();
+        let topics = log.trial.requests().filter_map(|request| match request {
             Request::Produce { records, .. } => Some(records.keys().cloned()),
             _ => None,
         });
@@ -215,14 +228,17 @@ pub(crate) fn no_effects(stage: &Stage<'_>) -> Trouble {
             format!("{} were there before it started: clear them with --reset.", odd.earlier)
         }
         Some(_) if odd.is_binary => {
-            "Its effects are not text: give their Avro or Protobuf schema with --schema.".to_owned()
+            "Its effects are not text: give their schema with --schema.".to_owned()
         }
         Some(example) => format!(
             "An effect must contain the id of its input, such as {}, but one is {}. For sums and tables, give --state in place of --effects.",
             crate::ids::FIRST_ID,
             example.quoted()
         ),
-        None if written.is_empty() && stage.cx.plan.input.len() > 1 && !stage.cx.plan.joined => {
+        None if written.is_empty()
+            && fixture.cx.plan.input.len() > 1
+            && !fixture.cx.plan.joined =>
+        {
             "If it joins its topics, give --joined. Otherwise check --effects and --value."
                 .to_owned()
         }
@@ -235,14 +251,14 @@ pub(crate) fn no_effects(stage: &Stage<'_>) -> Trouble {
         ),
     };
     let message = format!("The application got its input, but no effect of it was found. {hint}");
-    of_effects(stage).unwrap_or_else(|| with_output(stage, "no-effects", &message))
+    of_effects(fixture).unwrap_or_else(|| with_output(fixture, "no-effects", &message))
 }
 
-pub(crate) fn stuck(stage: &Stage<'_>, has_caught_up: bool) -> Trouble {
+pub(crate) fn stuck(fixture: &Fixture<'_>, has_caught_up: bool) -> Trouble {
     let why = if has_caught_up { "" } else { " A transaction is still open in its output." };
     let message = format!(
         "The application is stuck: it did not finish its input, and idled for {} s.{why} If it is only slow, raise --patience.",
-        stage.quiet().as_secs()
+        fixture.quiet().as_secs()
     );
-    of_effects(stage).unwrap_or_else(|| with_output(stage, "application-stuck", &message))
+    of_effects(fixture).unwrap_or_else(|| with_output(fixture, "application-stuck", &message))
 }

@@ -2,12 +2,13 @@
 //!
 //! It reads no protocol: a call is whatever the client sends until the service answers.
 
-use crate::watch::Watch;
+use crate::tap::ProcessTap;
+use axum::http::StatusCode;
 use parking_lot::Mutex;
-use perjury_effects::Action;
+use perjury_effects::Failure;
 use perjury_history::wire::Request;
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
@@ -18,51 +19,50 @@ use tokio_util::task::AbortOnDropHandle;
 const CHUNK: usize = 16 << 10;
 /// How much of a held call is read ahead, to see whether its client still waits.
 const HELD_MAX: usize = 1 << 20;
-const UNAVAILABLE: &[u8] =
-    b"HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
 
 /// Dropping it ends its connections.
 pub(crate) struct Downstream {
-    pub(crate) address: SocketAddr,
     _accepting: AbortOnDropHandle<()>,
 }
 
 impl Downstream {
-    pub(crate) async fn open(
+    pub(crate) fn open(
+        port: u16,
         service: &str,
         upstream: &str,
-        watch: &Arc<Watch>,
+        tap: &Arc<ProcessTap>,
     ) -> io::Result<Downstream> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
-        let (address, service, upstream, watch) =
-            (listener.local_addr()?, service.to_owned(), upstream.to_owned(), Arc::clone(watch));
+        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+        listener.set_nonblocking(true)?;
+        let listener = TcpListener::from_std(listener)?;
+        let (service, upstream, tap) = (service.to_owned(), upstream.to_owned(), Arc::clone(tap));
         let accepting = async move {
             let mut connections = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {
                 while connections.try_join_next().is_some() {}
                 let connection = Connection {
                     service: service.clone(),
-                    watch: Arc::clone(&watch),
+                    tap: Arc::clone(&tap),
                     call: Mutex::default(),
                 };
                 connections.spawn(connection.carry(client, upstream.clone()));
             }
         };
-        Ok(Downstream { address, _accepting: AbortOnDropHandle::new(tokio::spawn(accepting)) })
+        Ok(Downstream { _accepting: AbortOnDropHandle::new(tokio::spawn(accepting)) })
     }
 }
 
 struct Connection {
     service: String,
-    watch: Arc<Watch>,
+    tap: Arc<ProcessTap>,
     /// The call that waits for its answer.
-    call: Mutex<Option<crate::watch::Decision>>,
+    call: Mutex<Option<crate::tap::Decision>>,
 }
 
 impl Connection {
     async fn carry(self, mut client: TcpStream, upstream: String) -> io::Result<()> {
         let mut server = TcpStream::connect(upstream).await.inspect_err(|error| {
-            self.watch.seen.lock().unreachable = Some((self.service.clone(), error.to_string()));
+            self.tap.seen.lock().unreachable = Some((self.service.clone(), error.to_string()));
         })?;
         client.set_nodelay(true).and(server.set_nodelay(true))?;
         let ((from_client, to_client), (from_server, to_server)) = (client.split(), server.split());
@@ -71,7 +71,7 @@ impl Connection {
             ended = self.answers(from_server, to_client) => return ended,
         };
         drop(server);
-        client.write_all(last_words).await?;
+        client.write_all(last_words.as_bytes()).await?;
         client.shutdown().await?;
         // Closing with the rest of the request unread would reset the connection, and lose the answer.
         tokio::io::copy(&mut client, &mut tokio::io::sink()).await.map(drop)
@@ -82,22 +82,23 @@ impl Connection {
         &self,
         mut client: ReadHalf<'_>,
         mut server: WriteHalf<'_>,
-    ) -> io::Result<&'static [u8]> {
+    ) -> io::Result<String> {
         let mut chunk = Vec::with_capacity(CHUNK);
         while client.read_buf(&mut chunk).await? > 0 {
             if self.call.lock().is_none() {
                 let http = is_http(&chunk);
                 let call = Request::Call { service: self.service.clone(), http };
-                let decision = self.watch.decide(call, hung_up(&mut client, &mut chunk)).await;
-                if let Some(action @ (Action::Refuse | Action::Outage | Action::Down)) =
-                    decision.action
-                {
-                    let is_answered = http && action != Action::Down;
-                    self.watch.answer(
-                        decision.exchange,
-                        Some(if is_answered { "ServiceUnavailable" } else { "ConnectionClosed" }),
-                    );
-                    return Ok(if is_answered { UNAVAILABLE } else { &[] });
+                let decision = self.tap.decide(call, hung_up(&mut client, &mut chunk)).await;
+                if let Some(failure) = decision.failure.filter(|one| *one != Failure::Cut) {
+                    let status = failure
+                        .status()
+                        .filter(|_| http)
+                        .and_then(|one| StatusCode::from_u16(one).ok());
+                    let error = status.map_or("ConnectionClosed".into(), |one| {
+                        one.canonical_reason().unwrap_or(one.as_str()).replace(' ', "")
+                    });
+                    self.tap.answer(decision.exchange, Some(&error));
+                    return Ok(status.map(response).unwrap_or_default());
                 }
                 *self.call.lock() = Some(decision);
             }
@@ -113,11 +114,11 @@ impl Connection {
         let mut chunk = vec![0; CHUNK];
         while let length @ 1.. = server.read(&mut chunk).await? {
             let call = self.call.lock().take().unwrap_or_default();
-            self.watch.answer(call.exchange, None);
-            match call.action {
-                Some(Action::Cut) => break,
-                Some(Action::KillAfter) => {
-                    self.watch.stop();
+            self.tap.answer(call.exchange, None);
+            match call.failure {
+                Some(Failure::Cut) => break,
+                _ if call.is_last => {
+                    self.tap.stop();
                     std::future::pending().await
                 }
                 _ => client.write_all(&chunk[..length]).await?,
@@ -125,6 +126,16 @@ impl Connection {
         }
         Ok(())
     }
+}
+
+/// A response with this status, and the header that a real service would add.
+fn response(status: StatusCode) -> String {
+    let header = match status {
+        StatusCode::TOO_MANY_REQUESTS => "Retry-After: 1\r\n",
+        StatusCode::UNAUTHORIZED => "WWW-Authenticate: Bearer error=\"invalid_token\"\r\n",
+        _ => "",
+    };
+    format!("HTTP/1.1 {status}\r\n{header}Content-Length: 0\r\nConnection: close\r\n\r\n")
 }
 
 /// Ends when the client closes its connection, and keeps what it sends until then.

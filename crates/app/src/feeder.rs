@@ -1,9 +1,9 @@
 //! Hands records to the application, in a task of its own: a command may wait for a process that the trial has stopped, and a flow must
 //! keep its pace.
 
-use crate::board::Board;
 use crate::ids::FIRST_ID;
-use crate::input::{Feed, Record};
+use crate::input::{Feed, Record, fill};
+use crate::log::TrialLog;
 use crate::plan::AppPlan;
 use crate::shell::Places;
 use parking_lot::Mutex;
@@ -11,6 +11,7 @@ use perjury_effects::{Entry, Input, Part};
 use perjury_secrets::Private;
 use rdkafka::ClientConfig;
 use rdkafka::error::{KafkaError, KafkaResult};
+use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
 use std::ops::Range;
 use std::sync::Arc;
@@ -50,7 +51,7 @@ struct Work {
     plan: AppPlan,
     feed: Arc<Feed>,
     places: Places,
-    board: Arc<Mutex<Board>>,
+    log: Arc<Mutex<TrialLog>>,
     status: Mutex<Status>,
     producer: FutureProducer,
     /// The producer of the records that are aborted.
@@ -64,7 +65,7 @@ impl Feeder {
         plan: &AppPlan,
         feed: &Arc<Feed>,
         places: &Places,
-        board: &Arc<Mutex<Board>>,
+        log: &Arc<Mutex<TrialLog>>,
     ) -> Result<Feeder, Failure> {
         let mut config = ClientConfig::new();
         config.set("bootstrap.servers", &places.bootstrap).set("message.timeout.ms", "30000");
@@ -79,7 +80,7 @@ impl Feeder {
             plan: plan.clone(),
             feed: Arc::clone(feed),
             places: places.clone(),
-            board: Arc::clone(board),
+            log: Arc::clone(log),
             status: Mutex::default(),
             // One request at a time and no retry keep the order, without the wait for a producer id.
             producer: config.set("max.in.flight", "1").set("retries", "0").create()?,
@@ -133,7 +134,7 @@ impl Work {
         let (last, records) = (records.start >= self.feed.main, &self.feed.records[records]);
         let note = |records: Vec<Input>| {
             let fed = self.status.lock().fed + records.len();
-            self.board.lock().note(Entry::Fed { records, last });
+            self.log.lock().note(Entry::Fed { records, last });
             *self.status.lock() = Status { fed, failure: None };
         };
         if let Some(command) = &self.plan.feed {
@@ -171,10 +172,15 @@ impl Work {
                 tokio::time::sleep_until(time).await;
             }
             let value = self.feed.value(record)?;
+            let headers =
+                self.feed.headers(record).fold(OwnedHeaders::new(), |all, (key, value)| {
+                    all.insert(Header { key, value: Some(&value) })
+                });
             let mut whole = FutureRecord::to(&record.topic)
                 .partition(record.partition)
                 .key(&record.key)
-                .payload(&value);
+                .headers(headers);
+            whole.payload = value.as_ref();
             // However long a fault takes, a match stays within the window of a join.
             whole.timestamp = self.plan.joined.then_some(self.began);
             queued.push(producer.send_result(whole).map_err(|(error, _)| error)?);
@@ -189,11 +195,7 @@ impl Work {
 
     /// Repeats the command until it succeeds. The trial's patience bounds that.
     async fn hand_over(&self, command: &Private, record: &Record) -> Input {
-        let command = command
-            .expose()
-            .replace("{id}", &record.id.to_string())
-            .replace("{key}", &record.number.to_string())
-            .into();
+        let command = fill(command.expose(), record.id, record.number).into();
         let mut input = record.at(record.id - FIRST_ID);
         while let Err(why) = self.places.output(&self.plan, &command, LIMIT).await {
             input.part = Part::Retried;

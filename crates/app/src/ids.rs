@@ -16,9 +16,7 @@ pub(crate) struct Ids {
 
 impl Ids {
     pub(crate) fn new(plan: &AppPlan) -> Result<Ids, String> {
-        let pattern = plan.pattern.as_deref().map(Regex::new).transpose();
-        let pattern =
-            pattern.map_err(|error| format!("--pattern is no regular expression: {error}"))?;
+        let pattern = plan.id_pattern()?;
         let aborted = if plan.aborted { plan.keys() } else { 0 };
         Ok(Ids { range: FIRST_ID..FIRST_ID + i64::from(plan.records() + aborted), pattern })
     }

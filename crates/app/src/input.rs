@@ -3,16 +3,17 @@
 use crate::ids::FIRST_ID;
 use crate::plan::{AppPlan, pairs};
 use crate::schemas::Schemas;
-use crate::shell;
+use crate::text;
 use perjury_effects::{Input, Part};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
-const SAMPLES_BYTES_MAX: u64 = 16 << 20;
 /// Kafka's default `message.max.bytes`, with room for the key and the batch.
 const VALUE_BYTES_MAX: usize = 900_000;
+
+/// Of so many early records, one is a tombstone if the plan asks for them.
+const TOMBSTONE_EVERY: usize = 7;
 
 /// What stands for the topic of records that a command feeds.
 const NO_TOPIC: &str = "feed";
@@ -26,6 +27,7 @@ pub(crate) struct Record {
     /// The number of its key.
     pub(crate) number: usize,
     pub(crate) part: Part,
+    is_tombstone: bool,
     /// How many ids come before its own.
     nth: usize,
 }
@@ -35,6 +37,7 @@ pub(crate) struct Record {
 pub(crate) struct Feed {
     values: Vec<String>,
     values_of: BTreeMap<String, String>,
+    headers: Vec<(String, String)>,
     schemas: Arc<Schemas>,
     pub(crate) records: Vec<Record>,
     /// How many come before the last ones, which wait until all faults are over and have every key.
@@ -44,7 +47,7 @@ pub(crate) struct Feed {
 impl Feed {
     pub(crate) fn new(plan: &AppPlan, schemas: &Arc<Schemas>) -> Result<Feed, String> {
         let values = match &plan.samples {
-            Some(path) => samples(&shell::path(plan, path), plan.needs_id_in_value())
+            Some(path) => samples(&plan.path(path), plan.needs_id_in_value())
                 .map_err(|why| format!("the samples {} cannot be used: {why}", path.display()))?,
             None => vec![plan.value.clone().unwrap_or_else(|| "{id}".into())],
         };
@@ -60,7 +63,9 @@ impl Feed {
                 let aborted = (count..count + keys).flat_map(|nth| with_id(plan, nth));
                 records.extend(aborted.map(|record| Record { part: Part::Aborted, ..record }));
             }
-            records.extend(with_id(plan, nth));
+            let is_tombstone = plan.tombstones && nth % TOMBSTONE_EVERY == TOMBSTONE_EVERY - 1;
+            records
+                .extend(with_id(plan, nth).into_iter().map(|one| Record { is_tombstone, ..one }));
             // These wait for their match until the fault is over.
             if plan.joined && nth % 3 == 1 {
                 last.extend(records.pop());
@@ -68,17 +73,29 @@ impl Feed {
         }
         let main = records.len();
         records.extend(last.into_iter().chain((early..count).flat_map(|nth| with_id(plan, nth))));
-        let feed = Feed { values, values_of, schemas: Arc::clone(schemas), records, main };
+        let headers = plan.header.iter().filter_map(|pair| pair.split_once('='));
+        let headers = headers.map(|(name, value)| (name.into(), value.into())).collect();
+        let feed = Feed { values, values_of, headers, schemas: Arc::clone(schemas), records, main };
         feed.records.iter().try_for_each(|record| feed.value(record).map(drop))?;
         Ok(feed)
     }
 
-    pub(crate) fn value(&self, record: &Record) -> Result<Vec<u8>, String> {
+    pub(crate) fn headers(&self, record: &Record) -> impl Iterator<Item = (&str, String)> {
+        self.headers.iter().map(|(name, value)| (&**name, fill(value, record.id, record.number)))
+    }
+
+    /// Nothing for a tombstone.
+    pub(crate) fn value(&self, record: &Record) -> Result<Option<Vec<u8>>, String> {
+        if record.is_tombstone {
+            return Ok(None);
+        }
         let template = self
             .values_of
             .get(&record.topic)
             .unwrap_or(&self.values[record.nth % self.values.len()]);
-        self.schemas.encode(&record.topic, template.replace("{id}", &record.id.to_string()))
+        self.schemas
+            .encode(&record.topic, template.replace("{id}", &record.id.to_string()))
+            .map(Some)
     }
 
     /// Where a wave ends that follows after so many records, and makes effects due for `size` more. It has none of the last records.
@@ -102,6 +119,21 @@ impl Feed {
     }
 }
 
+impl AppPlan {
+    /// Reads its samples and schemas, as a test would.
+    ///
+    /// # Errors
+    /// Why they cannot be used.
+    pub fn check_files(&self) -> Result<(), String> {
+        Feed::new(self, &Schemas::read(self)?.into()).map(drop)
+    }
+}
+
+/// A template with the id of a record and the number of its key.
+pub(crate) fn fill(template: &str, id: i64, key: usize) -> String {
+    template.replace("{key}", &key.to_string()).replace("{id}", &id.to_string())
+}
+
 /// The record with the nth id, or in a join one for each topic.
 fn with_id(plan: &AppPlan, nth: usize) -> Vec<Record> {
     let (keys, id) = (plan.keys() as usize, FIRST_ID + i64::try_from(nth).unwrap_or_default());
@@ -117,7 +149,8 @@ fn with_id(plan: &AppPlan, nth: usize) -> Vec<Record> {
         id,
         topic: topic.clone(),
         partition: i32::try_from(spread % plan.partitions() as usize).unwrap_or_default(),
-        key: template.replace("{key}", &number.to_string()).replace("{id}", &id.to_string()),
+        key: fill(template, id, number),
+        is_tombstone: false,
         number,
         part: if topics.last() == Some(topic) { Part::Plain } else { Part::Waiting },
         nth,
@@ -142,28 +175,6 @@ impl Record {
     }
 }
 
-/// A text file, however its lines end.
-pub(crate) fn text(path: &Path) -> Result<String, String> {
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(path)
-        .and_then(|file| file.take(SAMPLES_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| error.to_string())? as u64 > SAMPLES_BYTES_MAX {
-        return Err(format!("the file has more than {} MiB", SAMPLES_BYTES_MAX >> 20));
-    }
-    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    let text = text.ok_or("it is not UTF-8; save it as that")?.replace("\r\n", "\n");
-    Ok(text.trim_start_matches('\u{feff}').replace('\r', "\n"))
-}
-
-/// Its lines that are not blank, with their numbers.
-pub(crate) fn lines(path: &Path) -> Result<Vec<(u32, String)>, String> {
-    Ok((1..)
-        .zip(text(path)?.lines())
-        .filter(|(_, line)| !line.trim().is_empty())
-        .map(|(n, line)| (n, line.to_owned()))
-        .collect())
-}
-
 fn samples(path: &Path, needs_id: bool) -> Result<Vec<String>, String> {
     let value = |(n, line): (u32, String)| match line {
         _ if needs_id && !line.contains("{id}") => {
@@ -174,7 +185,8 @@ fn samples(path: &Path, needs_id: bool) -> Result<Vec<String>, String> {
         }
         _ => Ok(line),
     };
-    let values: Vec<String> = lines(path)?.into_iter().map(value).collect::<Result<_, _>>()?;
+    let values: Vec<String> =
+        text::lines(path)?.into_iter().map(value).collect::<Result<_, _>>()?;
     if values.is_empty() { Err("the file is empty".into()) } else { Ok(values) }
 }
 
@@ -223,6 +235,21 @@ mod tests {
             of(main, "b", Part::Aborted),
         ];
         assert_eq!(sizes.map(|ids| ids.len()), [200, 160, 107, 8]);
+    }
+
+    #[test]
+    fn tombstones_are_among_the_early_records_and_have_headers_like_all() {
+        let header = vec!["order={id}".into(), "trace=a=b".into()];
+        let plan =
+            AppPlan { input: vec!["a".into()], tombstones: true, header, ..AppPlan::default() };
+        let feed = Feed::new(&plan, &Arc::default()).unwrap();
+        let without = |all: &[Record]| all.iter().filter(|r| feed.value(r) == Ok(None)).count();
+        assert_eq!(
+            [without(&feed.records[..feed.main]), without(&feed.records[feed.main..])],
+            [22, 0]
+        );
+        let headers = Vec::from_iter(feed.headers(&feed.records[6]));
+        assert_eq!(headers, [("order", "7310007".into()), ("trace", "a=b".into())]);
     }
 
     #[test]

@@ -1,40 +1,51 @@
 //! Crashes somebody else's application at every point that matters, and records what it made of its input.
 //!
+//! Each module uses only those below it.
+//!
 //! ```text
-//!  sweep    rehearses twice, enumerates the crash points (points), and runs a trial for each
-//!  trials   their order: the waits, confirmations and repetitions before a conviction
-//!  script   one trial: until the crash point (pacing, files, stalls), the fault (strike), the last records, rest
-//!  stage    its cluster and processes (lives), the input (input, feeder), the results (reader, ids)
-//!  watch    the tap of one process's proxies (downstream), which stops it before a request moves
-//!  board    the trial's rows in the history, and what they add up to
-//!  schemas  Avro and Protobuf, and their registry
+//!  sweep       rehearses twice, enumerates the crash points (points), and runs a trial for each
+//!  trials      their order: the waits, confirmations and repetitions before a conviction
+//!  script      one trial: until the crash point (pacing, files, stalls), the fault (faults), the last records, the end (recovery)
+//!  baseline    what the rehearsals showed
+//!  waiting     what goes on while a trial waits: restarts (supervisor), input, and the look for what is wrong (diagnosis)
+//!  fixture     a trial's broker and processes (process), its input (input, feeder) and results (reader, ids)
+//!  tap         sees the requests of one process to Kafka and to services (downstream), and stops it before one moves
+//!  log         the trial's rows in the history, what they add up to, and what is failing
+//!  schemas     Avro, Protobuf and JSON Schema, and their registry
 //! ```
 //!
 //! [`perjury_effects`] judges the history.
 
-mod board;
+mod baseline;
+mod context;
 mod diagnosis;
 mod downstream;
+mod faults;
 mod feeder;
 mod files;
+mod fixture;
 mod ids;
 mod input;
-mod lives;
+mod log;
 mod pacing;
 mod plan;
 mod points;
+mod process;
 mod reader;
-mod rest;
+mod recovery;
 mod schemas;
 mod script;
 mod shell;
-mod stage;
 mod stalls;
-mod strike;
+mod supervisor;
 mod sweep;
+mod tap;
+mod text;
 mod trials;
-mod watch;
+mod trouble;
+mod waiting;
 
+pub use context::Host;
 pub use perjury_effects::{Application, Point, Source};
 pub use plan::{AppPlan, promise};
-pub use sweep::{Host, SweepError, sweep};
+pub use sweep::{SweepError, sweep};

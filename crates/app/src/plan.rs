@@ -1,12 +1,13 @@
 //! What is tested: the options of `perjury app`, and a table of `applications.toml` with the same names.
 
-use crate::ids::Ids;
-use perjury_effects::{Application, Point, Promise, Source};
+use crate::text;
+use perjury_effects::{Action, Application, Point, Promise, Source};
 use perjury_secrets::Private;
 use perjury_worker::schedule;
+use regex::bytes::Regex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const INPUT: &str = "Input";
@@ -23,7 +24,7 @@ const PROGRAM_LINES_MAX: usize = 30;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, clap::Args)]
 #[serde(deny_unknown_fields, default)]
 pub struct AppPlan {
-    /// Shell command that runs the application in the foreground.
+    /// Shell command that runs the application in the foreground. A job that ends with 0 is run again and again.
     ///
     /// It gets the cluster's address as {bootstrap} and KAFKA_BOOTSTRAP_SERVERS, an empty directory that lasts for one trial as {dir} and
     /// PERJURY_DIR, and its number from 0 as {instance} and PERJURY_INSTANCE.
@@ -67,6 +68,10 @@ pub struct AppPlan {
     /// How many instances run at once. From two on, rebalances and zombies are tried [default: 1].
     #[arg(long, value_name = "N")]
     pub instances: Option<u32>,
+    /// Something restarts it when it hangs, so a hang is no violation if a restart helps.
+    #[arg(long)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub liveness_probe: bool,
     /// Source file of at most 30 lines that tickets show, so that others can repeat the trial.
     #[arg(long, value_name = "FILE")]
     pub attach: Option<PathBuf>,
@@ -80,7 +85,15 @@ pub struct AppPlan {
     /// Value of the records of one topic, where it differs. Repeatable.
     #[arg(long, value_name = "TOPIC=TEMPLATE", help_heading = INPUT)]
     pub value_of: Vec<String>,
-    /// Avro or Protobuf schema of a topic's values: FILE.avsc, FILE.proto or FILE.proto#MESSAGE. Repeatable.
+    /// Header of each record, with {id} and {key} as in --key. Repeatable.
+    #[arg(long, value_name = "NAME=TEMPLATE", help_heading = INPUT)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub header: Vec<String>,
+    /// Write some records without a value.
+    #[arg(long, help_heading = INPUT)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub tombstones: bool,
+    /// Avro, JSON or Protobuf schema of a topic's values: FILE.avsc, FILE.json, FILE.proto or FILE.proto#MESSAGE. Repeatable.
     ///
     /// Values are given as JSON. If the command has {registry}, that is the URL of a schema registry, and values get Confluent's prefix.
     #[arg(long, value_name = "TOPIC=FILE", help_heading = INPUT)]
@@ -124,7 +137,7 @@ pub struct AppPlan {
     /// Trials run one after the other if --reset, or a file or command of --effects or --state, does not use {dir}.
     #[arg(short, long, value_name = "N", help_heading = TRIALS)]
     pub jobs: Option<u32>,
-    /// How long it may idle before it counts as stuck, or a result as lost [default: 15s and 30s; 6s before it connects].
+    /// How long it may idle before it counts as stuck, or a result as lost [default: 60s and 30s; 6s before it connects].
     #[arg(long, value_name = "DURATION", help_heading = TRIALS)]
     pub patience: Option<String>,
     /// Start no further trial after the first violation.
@@ -168,6 +181,7 @@ impl AppPlan {
             effects: self.effects.clone(),
             state: self.state.clone(),
             each: self.each,
+            liveness_probe: self.liveness_probe,
             program: Vec::new(),
         }
     }
@@ -179,7 +193,7 @@ impl AppPlan {
     pub fn with_program(&self) -> Result<Application, String> {
         let Some(path) = &self.attach else { return Ok(self.application()) };
         let failed = |why: String| format!("{} cannot be attached: {why}", path.display());
-        let lines = crate::input::lines(&crate::shell::path(self, path)).map_err(failed)?;
+        let lines = text::lines(&self.path(path)).map_err(failed)?;
         if lines.len() > PROGRAM_LINES_MAX || lines.iter().any(|(_, line)| line.len() > 200) {
             return Err(failed(format!(
                 "a ticket has room for {PROGRAM_LINES_MAX} lines of 200 bytes"
@@ -241,6 +255,7 @@ impl AppPlan {
             .chain(&mut self.feed)
             .map(Private::expose_mut)
             .chain(&mut self.value_of)
+            .chain(&mut self.header)
             .chain(&mut self.downstream)
             .chain(optional.into_iter().flatten())
     }
@@ -302,31 +317,57 @@ impl AppPlan {
         {
             return Err("--key needs {key} or {id}: one key cannot be in several partitions".into());
         }
-        let needs_two = |point: &&Point| point.action().is_some_and(crate::points::needs_two);
+        let needs_two = |point: &&Point| point.action.is_some_and(Action::needs_two);
         if let Some(point) = self.at.iter().find(needs_two).filter(|_| self.instances() < 2) {
             return Err(format!("the crash point {point} needs --instances 2 or more"));
         }
         if let Some(patience) = &self.patience {
             schedule::duration(patience).map_err(|why| format!("--patience: {why}"))?;
         }
-        Ids::new(self).map(drop)
+        self.id_pattern().map(drop)
+    }
+
+    pub(crate) fn id_pattern(&self) -> Result<Option<Regex>, String> {
+        let pattern = self.pattern.as_deref().map(Regex::new).transpose();
+        pattern.map_err(|error| format!("--pattern is no regular expression: {error}"))
+    }
+
+    pub(crate) fn working_directory(&self) -> Option<&Path> {
+        self.directory.as_deref().filter(|directory| directory.is_dir())
+    }
+
+    /// A path of the plan, from this process's directory.
+    pub(crate) fn path(&self, path: &Path) -> PathBuf {
+        self.working_directory().map_or_else(|| path.to_owned(), |directory| directory.join(path))
     }
 
     fn validate_combination(&self) -> Result<(), String> {
         let has_records = !self.input.is_empty()
             || self.value.is_some()
             || self.samples.is_some()
+            || !self.header.is_empty()
+            || self.tombstones
             || self.aborted;
         let needs_effects =
             self.each.is_some() || self.aborted || self.promise.contains(&Promise::Order);
         let rules = [
             (
                 self.feed.is_some() && has_records,
-                "--feed takes the place of --input, --value, --samples and --aborted",
+                "--feed takes the place of --input, --value, --samples, --header, --tombstones and --aborted",
             ),
             (
                 self.feed.as_ref().is_some_and(|feed| !feed.expose().contains("{id}")),
                 "--feed needs {id}, by which effects are matched to their input",
+            ),
+            (
+                self.header
+                    .iter()
+                    .any(|pair| pair.split_once('=').is_none_or(|(name, _)| name.is_empty())),
+                "give --header NAME=TEMPLATE",
+            ),
+            (
+                self.tombstones && self.each.is_some() && self.needs_id_in_value(),
+                "with --tombstones, --each needs {id} in --key or --header: a tombstone has no value",
             ),
             (self.joined && self.input.len() < 2, "--joined needs two or more topics in --input"),
             (
@@ -395,7 +436,8 @@ impl AppPlan {
     }
 
     pub(crate) fn needs_id_in_value(&self) -> bool {
-        !self.effects.is_empty() && !self.key.as_ref().is_some_and(|key| key.contains("{id}"))
+        !self.effects.is_empty()
+            && !self.key.iter().chain(&self.header).any(|text| text.contains("{id}"))
     }
 
     pub(crate) fn has_registry(&self) -> bool {
@@ -416,14 +458,6 @@ impl AppPlan {
             Some(at) => Err(format!("{} is named twice among --input and --effects", named[at])),
             None => Ok(()),
         }
-    }
-
-    /// Reads its samples and schemas, as a test would.
-    ///
-    /// # Errors
-    /// Why they cannot be used.
-    pub fn check_files(&self) -> Result<(), String> {
-        crate::input::Feed::new(self, &crate::schemas::Schemas::read(self)?.into()).map(drop)
     }
 
     /// The options that make this plan, as words of a command line.

@@ -1,215 +1,134 @@
-//! What the rehearsals teach: the application's pace, and its crash points.
+//! The crash points of an application: each row of the table, at the moments that the rehearsals have shown.
 
-use crate::pacing::STEPS_MAX;
+use crate::baseline::Baseline;
 use crate::plan::AppPlan;
-use crate::reader::Texts;
-use crate::script::Rehearsal;
-use perjury_effects::{Action, Expected, Point};
-use perjury_history::wire::{Api, Moment, Progress, Request};
+use perjury_effects::{Action, Failure, Moments, Point, TABLE, When};
+use perjury_history::wire::{Api, Moment};
 use rand::{Rng, SeedableRng};
-use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeSet;
 
-/// How long an application must be quiet at least before a missing effect is taken for missing.
-pub(crate) const QUIET: Duration = Duration::from_secs(2);
 /// For how many milliseconds input flows before a commit: for a buffer that is written by the clock, a fast queue, and a slow one.
 const FLOWS: [u16; 3] = [400, 60, 2500];
 
-#[derive(Debug)]
-pub(crate) struct Lesson {
-    /// Later trials refine it.
-    pub(crate) expected: RefCell<Expected>,
-    /// The results before the last records and after them.
-    pub(crate) texts: [Texts; 2],
-    /// The calls and writes that a single record took.
-    pub(crate) round: BTreeMap<Api, u64>,
-    /// The services that were called, and whether each speaks HTTP.
-    services: BTreeMap<Api, bool>,
-    /// The longest wait for a commit; absent if there was none.
-    pub(crate) commit_every: Option<Duration>,
-    /// The longest time between two effects.
-    pub(crate) longest_gap: Duration,
-    /// The transactional ids that both rehearsals used.
-    pub(crate) reused_ids: BTreeSet<String>,
-    /// The progress of each rehearsal's requests before its last records, with their times.
-    steps: [Vec<(i64, Moment)>; 2],
-    /// From the first record to the last request that made progress.
-    work: Duration,
-}
-
-fn steps(rehearsal: &Rehearsal, inputs: &[String]) -> Vec<(i64, Moment)> {
-    let mut progress = Progress::new(inputs);
-    let main = rehearsal.trial.exchanges.iter().take(rehearsal.main);
-    let made = main
-        .flat_map(|one| progress.count(&one.request).into_iter().map(|moment| (one.at.1, moment)));
+/// Those that explain most come first.
+pub(crate) fn all(baseline: &Baseline, plan: &AppPlan, seed: u64) -> Vec<Point> {
+    let mut all = if plan.at.is_empty() { enumerated(baseline, plan) } else { plan.at.clone() };
+    let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(seed);
+    let kills = plan.random_kills.unwrap_or(0) as usize;
+    let span = u64::try_from(baseline.work.as_millis()).unwrap_or(0).max(kills as u64);
+    let mut times = BTreeSet::new();
+    while times.len() < kills {
+        times.insert(random.random_range(0..=span));
+    }
+    all.extend(times.into_iter().map(Point::random));
     let mut seen = BTreeSet::new();
-    made.filter(|(_, moment)| moment.at > 0 && seen.insert(moment.clone())).collect()
+    all.retain(|point| seen.insert(point.clone()));
+    all
 }
 
-fn between(earlier: i64, later: i64) -> Duration {
-    Duration::from_nanos((later - earlier).try_into().unwrap_or(0))
+fn enumerated(baseline: &Baseline, plan: &AppPlan) -> Vec<Point> {
+    let requests = Requests::new(baseline, plan);
+    let has_group = plan.instances() > 1 && !baseline.moments(&Api::Sync).is_empty();
+    let is_possible = |point: &Point| {
+        let lacks_http = point.api().and_then(|api| baseline.services.get(api)) == Some(&false);
+        !(lacks_http && point.failure.and_then(Failure::status).is_some())
+            && (has_group || !point.action.is_some_and(Action::needs_two))
+    };
+    let points = TABLE.iter().flat_map(|row| {
+        let moments = requests.moments(row.moments).into_iter();
+        moments.map(|when| Point { failure: row.failure, when, action: row.action })
+    });
+    points.filter(|point| point.is_meaningful() && is_possible(point)).collect()
 }
 
-pub(crate) fn needs_two(action: Action) -> bool {
-    matches!(action, Action::Zombie | Action::Rebalance)
+/// The requests of an application that are worth a fault. Each list begins with one in the middle of the work.
+struct Requests<'a> {
+    baseline: &'a Baseline,
+    outputs: Vec<Api>,
+    writes: Vec<Moment>,
+    commits: Vec<Moment>,
+    ends: Vec<Moment>,
+    reads: bool,
+    /// Whether it reads topics and has results outside Kafka, which cannot be held back.
+    writes_outside: bool,
 }
 
-impl Lesson {
-    pub(crate) fn new(plan: &AppPlan, both: &[Rehearsal; 2], expected: Expected) -> Lesson {
-        let steps = both.each_ref().map(|one| steps(one, &plan.input));
-        let fed = both.each_ref().map(|one| one.trial.first_fed.map_or(0, |(_, time)| time));
-        let waits = steps.iter().zip(fed).flat_map(|(steps, fed)| {
-            let commits = steps.iter().filter(|(_, moment)| moment.api == Api::Commit);
-            commits.scan(fed, |before, (time, _)| {
-                Some(between(std::mem::replace(before, *time), *time))
-            })
+fn first(api: &Api) -> Moment {
+    Moment { api: api.clone(), at: 1 }
+}
+
+fn at(moments: impl IntoIterator<Item = Moment>) -> Vec<When> {
+    moments.into_iter().map(When::Request).collect()
+}
+
+impl<'a> Requests<'a> {
+    fn new(baseline: &'a Baseline, plan: &AppPlan) -> Self {
+        let (app, reads) = (plan.application(), plan.feed.is_none());
+        let outputs = Vec::from_iter(app.outputs().map(|topic| Api::Produce(topic.into())));
+        Requests {
+            baseline,
+            writes: outputs.iter().flat_map(|api| baseline.moments(api)).collect(),
+            outputs,
+            commits: baseline.moments(&Api::Commit),
+            ends: baseline.moments(&Api::EndTxn),
+            reads,
+            writes_outside: reads && app.writes_outside(),
+        }
+    }
+
+    fn moments(&self, wanted: Moments) -> Vec<When> {
+        let baseline = self.baseline;
+        let [write, commit, end] =
+            [&self.writes, &self.commits, &self.ends].map(|all| all.first().cloned());
+        let deciding = end.clone().or(commit.clone());
+        let middle = |api: &Api| baseline.moments(api).into_iter().next();
+        let steps = |api: &Api| {
+            let (api, steps) = (api.clone(), baseline.round.get(api).copied().unwrap_or(0));
+            (1..=steps).map(move |at| Moment { api: api.clone(), at })
+        };
+        let services = baseline.services.keys().filter(|api| middle(api).is_some());
+        // A job is not there to take a batch, which must wait for its start.
+        let batch = self.writes_outside.then(|| match baseline.is_job {
+            true => When::Backlog(Api::Fetch),
+            false => When::Request(first(&Api::Fetch)),
         });
-        let [ids, again] =
-            both.each_ref().map(|one| BTreeSet::from_iter(one.trial.transactional_ids(None)));
-        let services = both[0].trial.requests().filter_map(|request| match request {
-            Request::Call { service, http } => Some((Api::Call(service.clone()), *http)),
-            _ => None,
-        });
-        Lesson {
-            expected: expected.into(),
-            texts: both[0].texts.clone(),
-            round: both[1]
-                .round
-                .iter()
-                .map(|(api, steps)| (api.clone(), STEPS_MAX.min(*steps)))
-                .collect(),
-            // Of two entries for a service, the later and true one stays.
-            services: BTreeSet::from_iter(services).into_iter().collect(),
-            commit_every: waits.max(),
-            longest_gap: both[0].longest_gap.max(both[1].longest_gap),
-            reused_ids: ids.intersection(&again).map(|id| (*id).to_owned()).collect(),
-            work: steps[0].last().map_or(Duration::ZERO, |(time, _)| between(fed[0], *time)),
-            steps,
+        match wanted {
+            Moments::FirstWrites => at(self.writes.iter().filter(|one| one.at == 1).cloned()),
+            Moments::MiddleWrite => at(write),
+            // What reaches other topics depends on caches. Only that something does is certain.
+            Moments::InnerWrites => {
+                let inner =
+                    baseline.written().into_iter().filter(|api| !self.outputs.contains(api));
+                at(inner.filter(|api| middle(api).is_some()).map(first))
+            }
+            Moments::Writes => at(self.writes.clone()),
+            Moments::Commits => at([&self.commits[..], &self.ends].concat()),
+            Moments::MiddleCommit => at(commit),
+            Moments::PlainCommit => at(commit.filter(|_| end.is_none())),
+            Moments::SuspectCommits => at(baseline.suspects.clone()),
+            Moments::Deciding => at(deciding),
+            Moments::DecidingOrWrite => at(deciding.or(write)),
+            Moments::FirstRequest => at(write.or(commit).map(|one| first(&one.api))),
+            Moments::Assignment => at(middle(&Api::Sync).map(|one| first(&one.api))),
+            Moments::Batch => Vec::from_iter(batch),
+            Moments::WriteOrBatch => Vec::from_iter(write.map(When::Request).or(batch)),
+            Moments::Flows if self.writes_outside && commit.is_some() && !baseline.is_job => {
+                FLOWS.map(When::Flow).into()
+            }
+            Moments::Flows => Vec::new(),
+            Moments::FileWrites => at(steps(&Api::Write)),
+            Moments::FirstCalls => at(services.map(first)),
+            Moments::MiddleCalls => at(services.filter_map(middle)),
+            Moments::CallsOfRecord => at(services.flat_map(steps)),
+            Moments::CallsAtStart => {
+                baseline.early_services.iter().cloned().map(When::Start).collect()
+            }
+            Moments::Start => Vec::from_iter(
+                self.reads.then_some(Api::Fetch).or(write.map(|one| one.api)).map(When::Start),
+            ),
+            Moments::Rest => vec![When::Rest],
+            Moments::BacklogWrite => Vec::from_iter(write.map(|one| When::Backlog(one.api))),
+            Moments::BacklogCommit => Vec::from_iter(deciding.map(|one| When::Backlog(one.api))),
         }
-    }
-
-    /// The time within which a commit comes, if any does.
-    pub(crate) fn commit_due(&self) -> Duration {
-        self.commit_every.unwrap_or_default().mul_f32(1.5) + Duration::from_secs(1)
-    }
-
-    /// The middle, the first and nearly the last request of an API, as far as these differ. The very last may never come if the input
-    /// is cut into other batches.
-    fn moments(&self, api: &Api) -> Vec<Moment> {
-        let of = |steps: &[(i64, Moment)]| -> Vec<u64> {
-            steps.iter().filter(|(_, one)| one.api == *api).map(|(_, one)| one.at).collect()
-        };
-        let [own, other] = self.steps.each_ref().map(|steps| of(steps));
-        let total = own.last().min(other.last()).copied().unwrap_or(0);
-        let mut requests = BTreeSet::new();
-        let is_another =
-            |at: &u64| *at <= total && requests.insert(own.partition_point(|made| made < at));
-        let mut ats: Vec<u64> = [1, total.div_ceil(2).max(1), (total * 9 / 10).max(1)]
-            .into_iter()
-            .filter(is_another)
-            .collect();
-        let middle = ats.len().min(2).saturating_sub(1);
-        ats.rotate_left(middle);
-        ats.into_iter().map(|at| Moment { api: api.clone(), at }).collect()
-    }
-
-    /// The crash points, those that explain most first: a report tells the first that does damage.
-    pub(crate) fn points(&self, plan: &AppPlan, seed: u64) -> Vec<Point> {
-        let mut all = if plan.at.is_empty() { self.enumerated(plan) } else { plan.at.clone() };
-        let mut random = rand_chacha::ChaCha8Rng::seed_from_u64(seed);
-        let kills = plan.random_kills.unwrap_or(0) as usize;
-        let span = u64::try_from(self.work.as_millis()).unwrap_or(0).max(kills as u64);
-        let mut times = BTreeSet::new();
-        while times.len() < kills {
-            times.insert(random.random_range(0..=span));
-        }
-        all.extend(times.into_iter().map(Point::Random));
-        let mut seen = BTreeSet::new();
-        all.retain(|point| seen.insert(point.clone()));
-        all
-    }
-
-    fn enumerated(&self, plan: &AppPlan) -> Vec<Point> {
-        let outputs: Vec<Api> =
-            plan.application().outputs().map(|topic| Api::Produce(topic.into())).collect();
-        let writes: Vec<Moment> = outputs.iter().flat_map(|api| self.moments(api)).collect();
-        let (commits, ends) = (self.moments(&Api::Commit), self.moments(&Api::EndTxn));
-        // What reaches other topics, such as changelogs, depends on caches. Only that something does is certain.
-        let is_inner = |api: &Api| {
-            matches!(api, Api::Produce(_))
-                && !outputs.contains(api)
-                && !self.moments(api).is_empty()
-        };
-        let inner = self.steps[0].iter().map(|(_, one)| one.api.clone()).filter(is_inner);
-        let inner: Vec<Moment> =
-            BTreeSet::from_iter(inner).into_iter().map(|api| Moment { api, at: 1 }).collect();
-        let syncs = Vec::from_iter(
-            (!self.moments(&Api::Sync).is_empty()).then_some(Moment { api: Api::Sync, at: 1 }),
-        );
-        let is_outside = plan.application().writes_outside() && plan.feed.is_none();
-        let fetch = is_outside.then_some(&Moment { api: Api::Fetch, at: 1 });
-        let (write, commit, end) = (writes.first(), commits.first(), ends.first());
-        let deciding = end.or(commit);
-        let mut all = Vec::new();
-        let mut add = |action: Action, moments: &mut dyn Iterator<Item = &Moment>| {
-            all.extend(moments.map(|moment| Point::At(action, moment.clone())));
-        };
-        // The cause of a loss at any other point rests on this one.
-        add(Action::Delay, &mut commit.into_iter());
-        add(Action::Hold, &mut writes.iter().filter(|one| one.at == 1).chain(write).chain(&inner));
-        for moments in [[&commits[..], &ends].concat(), [&writes[..], &inner].concat()] {
-            add(Action::KillAfter, &mut moments.iter());
-            add(Action::KillBefore, &mut moments.iter());
-        }
-        // An outage takes longest, so it does not come last.
-        let firsts = || writes.iter().filter(|one| one.at == 1);
-        add(Action::Fail, &mut firsts().chain(write));
-        add(Action::Outage, &mut firsts());
-        add(Action::Pause, &mut fetch.into_iter());
-        add(Action::KillBefore, &mut syncs.iter());
-        add(Action::KillAfter, &mut syncs.iter());
-        add(Action::KillTwice, &mut deciding.or(write).into_iter());
-        add(Action::Term, &mut write.into_iter().chain(fetch));
-        // Only a commit outside a transaction can be refused.
-        add(Action::Refuse, &mut write.into_iter().chain(commit.filter(|_| end.is_none())));
-        add(Action::Cut, &mut write.into_iter().chain(deciding));
-        if plan.instances() > 1 && !syncs.is_empty() {
-            add(Action::Zombie, &mut write.or(fetch).into_iter().chain(deciding));
-            add(Action::Rebalance, &mut write.into_iter().chain(commit));
-        }
-        let flows = FLOWS.into_iter().filter(|_| is_outside && commit.is_some()).map(Point::Flow);
-        let calls = self.services.iter().flat_map(|(api, http)| self.of_service(api, *http));
-        let second = all.len().min(1);
-        all.splice(second..second, flows.chain(calls));
-        all.extend(self.in_round(Action::KillAfter, &Api::Write));
-        all
-    }
-
-    /// An action at each step that a single record takes.
-    fn in_round(&self, action: Action, api: &Api) -> impl Iterator<Item = Point> {
-        let steps = 1..=self.round.get(api).copied().unwrap_or(0);
-        steps.map(move |at| Point::At(action, Moment { api: api.clone(), at }))
-    }
-
-    fn of_service(&self, api: &Api, http: bool) -> Vec<Point> {
-        let Some(middle) = self.moments(api).first().map(|moment| moment.at) else {
-            return Vec::new();
-        };
-        let point = |action, at| Point::At(action, Moment { api: api.clone(), at });
-        let mut all = vec![point(Action::Hold, 1), point(Action::Down, 1)];
-        all.extend(
-            [point(Action::Outage, 1), point(Action::Refuse, middle)].into_iter().filter(|_| http),
-        );
-        all.extend(
-            [Action::Down, Action::KillAfter, Action::KillBefore, Action::Term]
-                .map(|action| point(action, middle)),
-        );
-        all.extend(
-            [Action::KillAfter, Action::Cut]
-                .into_iter()
-                .flat_map(|action| self.in_round(action, api)),
-        );
-        all
     }
 }

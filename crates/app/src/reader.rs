@@ -1,9 +1,9 @@
 //! Reads the effects and the state of a trial, independently of the application.
 
+use crate::context::Context;
 use crate::ids::Ids;
 use crate::plan::AppPlan;
-use crate::shell::{self, Places};
-use crate::sweep::Context;
+use crate::shell::Places;
 use perjury_cluster::inherited;
 use perjury_cluster::probe::Connection;
 use perjury_effects::{Effects, Harm, Source, Stream};
@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
             let is_due = |every| now || last.is_none_or(|(time, _)| time.elapsed() >= every);
             let read = match source {
                 Source::File(path) if is_due(FILE_EVERY) => {
-                    file(&shell::path(plan, Path::new(&self.places.fill(path.expose()))))
+                    file(&plan.path(Path::new(&self.places.fill(path.expose()))))
                 }
                 Source::Command(command) if is_due(COMMAND_EVERY) => {
                     self.places.output(plan, command, COMMAND_LIMIT).await
@@ -203,8 +203,14 @@ impl<'a> Reader<'a> {
 
     fn take_record(&mut self, record: &BorrowedMessage<'_>) {
         let Context { schemas, ids, plan, .. } = self.cx;
-        let value = record.payload().map(|value| schemas.decode(Some(record.topic()), value));
-        let key = record.key().map_or(Cow::default(), |key| schemas.decode(None, key));
+        let header =
+            |name: &str| record.headers()?.iter().filter(|one| one.key == name).last()?.value;
+        let value = record
+            .payload()
+            .map(|value| schemas.decode(Some(record.topic()), header("__value_schema_id"), value));
+        let key = record
+            .key()
+            .map_or(Cow::default(), |key| schemas.decode(None, header("__key_schema_id"), key));
         for (source, _) in self
             .sources()
             .filter(|(_, source)| matches!(source, Source::Topic(name) if name == record.topic()))

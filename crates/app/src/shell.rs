@@ -17,15 +17,6 @@ pub(crate) struct Places {
     pub(crate) services: BTreeMap<String, String>,
 }
 
-fn directory(plan: &AppPlan) -> Option<&Path> {
-    plan.directory.as_deref().filter(|directory| directory.is_dir())
-}
-
-/// A path of the plan, from this process's directory.
-pub(crate) fn path(plan: &AppPlan, path: &Path) -> PathBuf {
-    directory(plan).map_or_else(|| path.to_owned(), |directory| directory.join(path))
-}
-
 impl Places {
     fn all(&self) -> [(&'static str, &'static str, String); 3] {
         [
@@ -50,7 +41,7 @@ impl Places {
             program: "sh".into(),
             args: vec!["-c".into(), script],
             env: BTreeMap::from(self.all().map(|(_, name, value)| (name.to_owned(), value))),
-            current_dir: directory(plan).map(Path::to_owned),
+            current_dir: plan.working_directory().map(Path::to_owned),
         }
     }
 

@@ -1,53 +1,28 @@
 //! The test of an application: its rehearsals, and from them its trials.
 
-use crate::board::{self, Board, Journal};
-use crate::diagnosis::{self, Trouble};
+use crate::baseline::{Baseline, Rehearsal};
+use crate::context::{Context, Host};
 use crate::ids::Ids;
 use crate::input::Feed;
+use crate::log::{self, Journal};
 use crate::plan::AppPlan;
-use crate::points::Lesson;
-use crate::schemas::{Schemas, Server};
-use crate::script::{self, Rehearsal};
-use crate::trials;
-use async_trait::async_trait;
-use perjury_cluster::Cluster;
-use perjury_cluster::guard::{Guard, GuardCommand};
-use perjury_effects::{Application, Entry, Expected, Harm, Outcome, suspicions};
+use crate::schemas::Schemas;
+use crate::{points, script, trials};
+use perjury_cluster::guard::Guard;
+use perjury_effects::{Entry, Expected, Harm, Outcome, suspicions};
 use perjury_worker::recorder::{Recorder, RecorderError};
-use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
+/// How long an application may idle at first. A trial in which it does is repeated, with more time.
 const PATIENCE: Duration = Duration::from_secs(15);
 /// How long a missing result is waited for.
 const WAIT: Duration = Duration::from_secs(30);
 /// How long a rehearsal waits for a commit: longer than the 5 s of automatic commits, and on a second try than the 60 s of Kafka Connect.
 const COMMIT_WAITS: [Duration; 2] = [Duration::from_secs(8), Duration::from_secs(70)];
-
-/// What a sweep needs of its surroundings.
-#[async_trait(?Send)]
-pub trait Host {
-    /// A new cluster of one node that has formed, with its data in this directory.
-    ///
-    /// # Errors
-    /// Why it did not form.
-    async fn cluster(&self, dir: &Path) -> Result<Cluster, String>;
-
-    /// How much processor time such a cluster takes.
-    fn cluster_cost(&self) -> Duration;
-
-    /// How to start the guard that ends the application if this process is killed.
-    fn guard(&self) -> GuardCommand;
-
-    /// Prints one line.
-    fn print(&self, text: &str);
-
-    /// Says what is being done.
-    fn progress(&self, text: &str);
-}
 
 /// Why a sweep could not begin, or its history has ended early.
 #[derive(Debug, thiserror::Error)]
@@ -61,40 +36,6 @@ pub enum SweepError {
     /// The history cannot be written.
     #[error(transparent)]
     Recorder(#[from] RecorderError),
-}
-
-/// What all trials share.
-pub(crate) struct Context<'a> {
-    pub(crate) plan: &'a AppPlan,
-    pub(crate) application: Application,
-    pub(crate) host: &'a dyn Host,
-    pub(crate) stop: &'a CancellationToken,
-    pub(crate) journal: Arc<Journal>,
-    pub(crate) guard: Arc<Guard>,
-    pub(crate) feed: Arc<Feed>,
-    pub(crate) schemas: Arc<Schemas>,
-    pub(crate) registry: Option<Server>,
-    /// How long trials wait for a missing result.
-    pub(crate) wait: Cell<Duration>,
-    pub(crate) ids: Ids,
-    /// The topic-partitions of the input.
-    pub(crate) partitions: BTreeSet<String>,
-    /// Where the application's output goes, in a directory for each trial.
-    pub(crate) logs: PathBuf,
-}
-
-impl Context<'_> {
-    pub(crate) fn patience(&self) -> Duration {
-        self.plan.patience().unwrap_or(PATIENCE)
-    }
-
-    pub(crate) fn go_on(&self, board: &Board) -> Result<(), Trouble> {
-        match &board.failure {
-            Some(error) => Err(diagnosis::harness(error)),
-            None if self.stop.is_cancelled() => Err(diagnosis::interrupted()),
-            None => Ok(()),
-        }
-    }
 }
 
 /// Rehearses an application, and tests each of its crash points. Everything is written to the recorder, and its output under `logs`.
@@ -124,6 +65,7 @@ pub async fn sweep(
         partitions: if plan.feed.is_some() { BTreeSet::new() } else { feed.partitions() },
         registry: schemas.serve().await?,
         wait: plan.patience().unwrap_or(WAIT).into(),
+        patience: plan.patience().unwrap_or(PATIENCE).into(),
         feed,
         schemas,
         logs,
@@ -138,14 +80,14 @@ pub async fn sweep(
                 trial.ended().map(|end| Outcome::of(&expected, trial, end)).unwrap_or_default();
             outcome.violations(&cx.application).any(|harm| harm != Harm::Reordered)
         });
-        let lesson = Lesson::new(plan, &both, expected);
+        let baseline = Baseline::new(plan, &both, expected);
         // Every trial would show the same damage, whatever its fault.
-        let points = if needs_no_fault { Vec::new() } else { lesson.points(plan, seed) };
+        let points = if needs_no_fault { Vec::new() } else { points::all(&baseline, plan, seed) };
         let planned = Entry::Planned { beside: both[1].trial.number, points: points.clone() };
-        recorder.record(board::entry_row(both[0].trial.number, &planned))?;
+        recorder.record(log::entry_row(both[0].trial.number, &planned))?;
         let jobs = if is_isolated { jobs(&cx, &both[0]) } else { 1 };
         host.print(&format!("trials  {}, {jobs} at a time", points.len()));
-        trials::run(&cx, &lesson, &points, jobs).await;
+        trials::run(&cx, &baseline, &points, jobs).await;
     }
     cx.guard.done().await;
     Ok(recorder.sync()?)

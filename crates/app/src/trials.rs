@@ -1,8 +1,8 @@
 //! The trials of the crash points, and those that can withdraw a conviction.
 
-use crate::points::{Lesson, QUIET};
-use crate::script;
-use crate::sweep::Context;
+use crate::baseline::{Baseline, QUIET};
+use crate::context::Context;
+use crate::script::{self, Purpose};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use perjury_effects::{Harm, Outcome, Point, Strike, Trial};
@@ -15,17 +15,18 @@ const TROUBLES_MAX: usize = 3;
 /// How many more trials a point gets if the machine keeps delaying its fault.
 const STALLS_MAX: usize = 4;
 
+/// How long an application may idle from the first time on that it has seemed to stop: longer than sessions, leases and backoffs usually last.
+const LONG_PATIENCE: Duration = Duration::from_secs(60);
+
 enum Job {
-    Test(Point),
-    /// The same with the real timeouts.
-    Confirm(Point),
+    Trial(Point, Purpose),
     /// A further rehearsal. Results that depend on the time of day differ in it too.
     Rehearse,
 }
 
 struct Trials<'a> {
     cx: &'a Context<'a>,
-    lesson: &'a Lesson,
+    baseline: &'a Baseline,
     planned: usize,
     /// How long missing results are waited for until a trial has waited in vain.
     full_wait: Duration,
@@ -36,10 +37,10 @@ struct Trials<'a> {
     is_void: bool,
 }
 
-pub(crate) async fn run(cx: &Context<'_>, lesson: &Lesson, points: &[Point], jobs: usize) {
+pub(crate) async fn run(cx: &Context<'_>, baseline: &Baseline, points: &[Point], jobs: usize) {
     let mut trials = Trials {
         cx,
-        lesson,
+        baseline,
         planned: points.len(),
         full_wait: cx.wait.get(),
         ended: Vec::new(),
@@ -59,11 +60,10 @@ pub(crate) async fn run(cx: &Context<'_>, lesson: &Lesson, points: &[Point], job
     }
 }
 
-async fn perform(cx: &Context<'_>, lesson: &Lesson, job: Job) -> Trial {
+async fn perform(cx: &Context<'_>, baseline: &Baseline, job: Job) -> Trial {
     match job {
-        Job::Test(point) => script::test(cx, lesson, &point, true).await,
-        Job::Confirm(point) => script::test(cx, lesson, &point, false).await,
-        Job::Rehearse => script::rehearse(cx, 2 * lesson.commit_due(), false).await.trial,
+        Job::Trial(point, purpose) => script::test(cx, baseline, &point, purpose).await,
+        Job::Rehearse => script::rehearse(cx, 2 * baseline.commit_due(), false).await.trial,
     }
 }
 
@@ -74,16 +74,49 @@ impl Trials<'_> {
             while running.len() < jobs && !cx.stop.is_cancelled() && !self.is_void {
                 let goes_on =
                     troubles < troubles_max && !(cx.plan.fail_fast && self.broken().is_some());
-                let Some(job) =
-                    self.check().or_else(|| waiting.pop_front_if(|_| goes_on).map(Job::Test))
-                else {
-                    break;
+                match self.stalled().filter(|_| goes_on) {
+                    Some(point) if running.is_empty() => {
+                        self.repeat_alone(&point).await;
+                        continue;
+                    }
+                    Some(_) => break,
+                    None => {}
+                }
+                let next = || {
+                    waiting.pop_front_if(|_| goes_on).map(|point| Job::Trial(point, Purpose::Test))
                 };
-                running.push(perform(cx, self.lesson, job));
+                let Some(job) = self.check().or_else(next) else { break };
+                running.push(perform(cx, self.baseline, job));
             }
             let Some(trial) = running.next().await else { break };
-            troubles += usize::from(!trial.is_over());
+            troubles += usize::from(
+                !trial.is_over() && trial.ended().is_none_or(|end| end.stall.is_none()),
+            );
             self.take(trial);
+        }
+    }
+
+    /// A point at which the application stopped working, until one has shown that alone too.
+    fn stalled(&self) -> Option<Point> {
+        let alone = || self.ended.iter().filter(|(trial, _)| trial.is_alone);
+        let (trial, _) = self.ended.iter().find(|(trial, outcome)| {
+            outcome.has_stall && alone().all(|(other, _)| other.point != trial.point)
+        })?;
+        trial.point.clone().filter(|_| alone().all(|(_, outcome)| !outcome.is_stalled))
+    }
+
+    async fn repeat_alone(&mut self, point: &Point) {
+        let (cx, usual) = (self.cx, self.cx.patience.get());
+        let long = cx.plan.patience().unwrap_or(LONG_PATIENCE);
+        cx.host.print(&format!(
+            "repeat  {point} alone, since the application stopped working; waiting for up to {} s",
+            long.as_secs()
+        ));
+        cx.patience.set(long);
+        self.take(script::test(cx, self.baseline, point, Purpose::RepeatAlone).await);
+        // One that was only slow keeps its time.
+        if self.ended.iter().any(|(_, outcome)| outcome.is_stalled) {
+            cx.patience.set(usual);
         }
     }
 
@@ -125,7 +158,10 @@ impl Trials<'_> {
             );
             return Some(Job::Rehearse);
         }
-        let broken = self.broken().filter(|_| !self.has_confirmed)?;
+        let has_damage = |(_, outcome): &&(Trial, Outcome)| {
+            outcome.violations(&self.cx.application).any(|harm| harm != Harm::Stalled)
+        };
+        let (broken, _) = self.ended.iter().find(has_damage).filter(|_| !self.has_confirmed)?;
         let of_fault = broken
             .strikes
             .iter()
@@ -138,7 +174,7 @@ impl Trials<'_> {
             .host
             .print(&format!("confirm {point} with the real timeouts; --no-confirm skips this"));
         self.has_confirmed = true;
-        Some(Job::Confirm(point))
+        Some(Job::Trial(point, Purpose::Confirm))
     }
 
     /// If the results came with the real timeouts, they may only need that long. A repetition that waits as long tells.
@@ -155,7 +191,7 @@ impl Trials<'_> {
             let took = Duration::from_nanos(ended.abs_diff(*began));
             cx.host.print(&format!("repeat  {point}, and wait for {} s", took.as_secs()));
             cx.wait.set(took);
-            self.take(script::test(cx, self.lesson, point, true).await);
+            self.take(script::test(cx, self.baseline, point, Purpose::Test).await);
         }
     }
 
@@ -166,7 +202,7 @@ impl Trials<'_> {
 
     /// Learns from a trial that has ended, and tells of it.
     fn take(&mut self, trial: Trial) {
-        let mut expected = self.lesson.expected.borrow_mut();
+        let mut expected = self.baseline.expected.borrow_mut();
         let Some(end) = trial.ended() else { return };
         expected.late_ms = expected.late_ms.max(end.late_ms.unwrap_or(0));
         if trial.point.is_none() && trial.is_over() {

@@ -9,10 +9,10 @@ use perjury_report::finding::{Link, Step};
 use perjury_report::words;
 use std::collections::BTreeSet;
 
-/// One event. `life` is absent for what Perjury sees at the end.
+/// One event. `process` is absent for what Perjury sees at the end.
 struct Told {
     at: At,
-    life: Option<u32>,
+    process: Option<u32>,
     step: Step,
     label: String,
     text: String,
@@ -27,22 +27,27 @@ pub(crate) fn tell(case: &Case<'_>, end: &str, logs: Vec<Excerpt>) -> (Vec<Link>
     let trial = case.wire.trial;
     let mut all: Vec<Told> =
         requests(case).into_iter().filter_map(|one| request(case, one)).collect();
-    all.extend(trial.strikes.iter().map(|(at, life, strike)| fault(*at, *life, struck(*strike))));
+    all.extend(
+        trial.strikes.iter().map(|(at, process, strike)| fault(*at, *process, struck(*strike))),
+    );
     let exits = trial.exits.iter().take(1);
     all.extend(
-        exits.map(|(at, life, how)| fault(*at, *life, ("ended", &format!("ended ({how})")))),
+        exits.map(|(at, process, how)| fault(*at, *process, ("ended", &format!("ended ({how})")))),
     );
     all.extend(trial.end.iter().map(|(at, _)| Told {
         at: *at,
-        life: None,
+        process: None,
         step: Step::Read,
         label: end.to_owned(),
-        text: format!("The application worked on and came to rest: {end}."),
+        text: match case.outcome.is_stalled {
+            true => format!("The application stopped working: {end}."),
+            false => format!("The application worked on and came to rest: {end}."),
+        },
         arrived: None,
         service: None,
     }));
     all.sort_by_key(|told| told.at);
-    all.dedup_by(|one, other| (one.life, &one.text) == (other.life, &other.text));
+    all.dedup_by(|one, other| (one.process, &one.text) == (other.process, &other.text));
     let link = |told: &Told| Link {
         step: told.step,
         time: Some(told.at.1),
@@ -59,17 +64,17 @@ pub(crate) fn tell(case: &Case<'_>, end: &str, logs: Vec<Excerpt>) -> (Vec<Link>
 /// The last request of each kind that the struck process sent, the commit that passes the record, and where the work resumed.
 fn requests<'t>(case: &Case<'t>) -> Vec<&'t Exchange> {
     let trial = case.wire.trial;
-    let Some((struck, life, _)) = trial.strikes.first() else { return Vec::new() };
+    let Some((struck, process, _)) = trial.strikes.first() else { return Vec::new() };
     let has_ended =
         trial.strikes.iter().any(|(.., one)| matches!(one, Strike::Kill | Strike::Term));
     // One that lives on sends much that has nothing to do with the fault.
-    let is_own = |one: &&Exchange| one.life == *life && (has_ended || one.at < *struck);
+    let is_own = |one: &&Exchange| one.process == *process && (has_ended || one.at < *struck);
     let writes = || case.wire.writes().map(|write| write.exchange).filter(is_own);
     let is_end = |one: &&Exchange| matches!(one.request, Request::EndTxn { .. });
     let has_key =
         |one: &&Exchange| one.commits().is_some_and(|o| o.contains_key(&case.record.partition));
     let passing = case.passing_commit().map(|(commit, _)| commit);
-    let passing = passing.filter(|commit| commit.life == *life);
+    let passing = passing.filter(|commit| commit.process == *process);
     let all = [
         writes().find(|write| write.answer.is_none()).or_else(|| writes().last()),
         passing.or_else(|| case.wire.commits().filter(is_own).filter(has_key).last()),
@@ -131,10 +136,10 @@ fn request(case: &Case<'_>, exchange: &Exchange) -> Option<Told> {
     };
     Some(Told {
         at: exchange.at,
-        life: Some(exchange.life),
+        process: Some(exchange.process),
         step: if is_fetch { Step::Restarted } else { Step::Acknowledged },
         label,
-        text: format!("Process {} {did}{fate}.", exchange.life),
+        text: format!("Process {} {did}{fate}.", exchange.process),
         arrived: Some(is_fetch || exchange.answer.is_some()),
         service: match &exchange.request {
             Request::Call { service, .. } => Some(service.clone()),
@@ -154,8 +159,8 @@ fn struck(strike: Strike) -> (&'static str, &'static str) {
         Strike::Refuse => ("retriable error", "was answered with a retriable error"),
         Strike::Cut => ("answer lost", "lost its connection before the answer"),
         Strike::Fail => ("writes fail", "had its writes fail for good from here on"),
-        Strike::Outage => ("outage", "was answered with retriable errors from here on"),
-        Strike::Down => ("service down", "could not reach the service from here on"),
+        Strike::Outage => ("outage", "was answered with errors from here on"),
+        Strike::Down => ("connections closed", "had its connections closed from here on"),
         Strike::Heal => ("failure over", "was served again"),
         Strike::Restart => ("restarted", "idled with work undone, and was restarted"),
         Strike::RemoveMember => {
@@ -167,11 +172,11 @@ fn struck(strike: Strike) -> (&'static str, &'static str) {
     }
 }
 
-fn fault(at: At, life: u32, (label, did): (&str, &str)) -> Told {
-    let text = format!("Process {life} {did}.");
+fn fault(at: At, process: u32, (label, did): (&str, &str)) -> Told {
+    let text = format!("Process {process} {did}.");
     Told {
         at,
-        life: Some(life),
+        process: Some(process),
         step: Step::Fault,
         label: label.into(),
         text,
@@ -181,12 +186,12 @@ fn fault(at: At, life: u32, (label, did): (&str, &str)) -> Told {
 }
 
 fn diagram(all: &[Told], logs: Vec<Excerpt>) -> Diagram {
-    let lives: Vec<u32> =
-        BTreeSet::from_iter(all.iter().filter_map(|told| told.life)).into_iter().collect();
-    let kafka = lives.len();
-    let lane = |life: &u32| {
+    let processes: Vec<u32> =
+        BTreeSet::from_iter(all.iter().filter_map(|told| told.process)).into_iter().collect();
+    let kafka = processes.len();
+    let lane = |process: &u32| {
         let is_end = |told: &Told| {
-            told.life == Some(*life) && ["killed", "ended"].contains(&told.label.as_str())
+            told.process == Some(*process) && ["killed", "ended"].contains(&told.label.as_str())
         };
         let down = all.iter().position(is_end).map(|at| Period {
             from: 2 * at + 1,
@@ -194,7 +199,7 @@ fn diagram(all: &[Told], logs: Vec<Excerpt>) -> Diagram {
             state: State::Down,
             label: "dead".into(),
         });
-        Lane { name: format!("process {life}"), client: true, periods: Vec::from_iter(down) }
+        Lane { name: format!("process {process}"), client: true, periods: Vec::from_iter(down) }
     };
     let service = all.iter().find_map(|told| told.service.as_deref());
     let others = ["Kafka"].into_iter().chain(service).chain(["effects"]).map(|name| Lane {
@@ -203,9 +208,9 @@ fn diagram(all: &[Told], logs: Vec<Excerpt>) -> Diagram {
         periods: Vec::new(),
     });
     let event = |told: &Told| Event {
-        lane: lives
+        lane: processes
             .iter()
-            .position(|life| Some(*life) == told.life)
+            .position(|process| Some(*process) == told.process)
             .unwrap_or(kafka + 1 + usize::from(service.is_some())),
         to: told.arrived.map(|_| kafka + usize::from(told.service.is_some())),
         time: Some(told.at.1),
@@ -218,6 +223,6 @@ fn diagram(all: &[Told], logs: Vec<Excerpt>) -> Diagram {
         lost: told.arrived == Some(false),
         ..Event::default()
     };
-    let lanes = lives.iter().map(lane).chain(others).collect();
+    let lanes = processes.iter().map(lane).chain(others).collect();
     Diagram { lanes, events: all.iter().map(event).collect(), logs }
 }

@@ -110,6 +110,9 @@ pub struct Application {
     /// How many effects each record must have; absent if the rehearsals say that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub each: Option<u32>,
+    /// Whether something would restart it if it hung.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub liveness_probe: bool,
     /// The lines of its source, if tickets are to show it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub program: Vec<String>,
@@ -219,9 +222,9 @@ pub enum Strike {
     Cut,
     /// Its writes to a topic get an error that is not retried, from now on.
     Fail,
-    /// Its writes to a topic or its calls of a service get a retriable error from now on.
+    /// Its writes to a topic or its calls of a service get an error that passes, from now on.
     Outage,
-    /// Its connections to a service break from now on.
+    /// Its connections to a service or to Kafka break from now on.
     Down,
     /// Its writes and calls succeed again.
     Heal,
@@ -231,6 +234,21 @@ pub enum Strike {
     RemoveMember,
     /// A shortcut: its transactional id is fenced.
     FenceProducer,
+}
+
+/// An application has not gone back to work by itself after a fault.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stall {
+    /// For how many milliseconds it idled, or kept ending.
+    pub ms: u64,
+    /// How many records were neither committed nor had an effect.
+    pub waiting: u64,
+    /// Its exit code or signal in words, if it ended at every start. Otherwise it hung, and was restarted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exit: Option<String>,
+    /// Its last output, quoted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub output: Option<String>,
 }
 
 /// How a trial ended.
@@ -258,6 +276,9 @@ pub struct End {
     /// A result that differs from the rehearsal's, quoted beside that one. No verdict depends on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quote: Option<String>,
+    /// How it stopped working, if it did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stall: Option<Box<Stall>>,
 }
 
 /// A row that is no request.
@@ -270,16 +291,21 @@ pub enum Entry {
         point: Option<Point>,
         /// Whether the timeouts of dead processes are skipped.
         shortcuts: bool,
+        /// Whether it repeats one in which the application stopped working, while no other trial runs.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        alone: bool,
     },
     /// A process of the application is started.
     Started {
         /// Its number in the trial, from 1.
-        life: u32,
+        #[serde(rename = "life")]
+        process: u32,
     },
     /// A process has ended by itself.
     Exited {
         /// Which one.
-        life: u32,
+        #[serde(rename = "life")]
+        process: u32,
         /// Its exit code or signal, in words.
         how: String,
     },
@@ -300,7 +326,8 @@ pub enum Entry {
     /// A fault.
     Struck {
         /// The process.
-        life: u32,
+        #[serde(rename = "life")]
+        process: u32,
         /// What is done to it.
         strike: Strike,
     },

@@ -15,15 +15,19 @@ mod point;
 mod report;
 mod sides;
 mod sweep;
+mod table;
 mod trial;
 mod wire;
 
-pub use entry::{Application, Effects, End, Entry, Input, Part, Promise, Source, Stream, Strike};
+pub use entry::{
+    Application, Effects, End, Entry, Input, Part, Promise, Source, Stall, Stream, Strike,
+};
 pub use expected::{Counts, Expected};
 pub use outcome::{Harm, Outcome};
-pub use point::{Action, NoPoint, Point};
+pub use point::{Action, Failure, NoPoint, Point, When};
 pub use report::{check, damage_of_application};
 pub use sides::{check_sides, damage_of_sides};
 pub use sweep::rows_of;
+pub use table::{Moments, Row, TABLE};
 pub use trial::{Exchange, Trial};
-pub use wire::suspicions;
+pub use wire::{commits_ahead, suspicions};

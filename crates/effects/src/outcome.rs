@@ -2,7 +2,6 @@
 
 use crate::entry::{Application, Effects, End, Input, Part, Promise};
 use crate::expected::{Counts, Expected};
-use crate::point::Action;
 use crate::trial::Trial;
 use perjury_history::wire::{Offsets, Request};
 use perjury_report::report::{ReasonDetail, Verdict};
@@ -23,11 +22,20 @@ pub enum Harm {
     Altered,
     /// Effects have overtaken earlier ones.
     Reordered,
+    /// The application does not go back to work by itself.
+    Stalled,
 }
 
 impl Harm {
-    pub(crate) const ALL: [Harm; 6] =
-        [Harm::Lost, Harm::Aborted, Harm::Repeated, Harm::State, Harm::Altered, Harm::Reordered];
+    pub(crate) const ALL: [Harm; 7] = [
+        Harm::Lost,
+        Harm::Aborted,
+        Harm::Repeated,
+        Harm::State,
+        Harm::Altered,
+        Harm::Reordered,
+        Harm::Stalled,
+    ];
 
     /// Whether it breaks the application's promise. Whoever names a state or asks for aborted input wants these judged.
     pub fn breaks(self, app: &Application) -> bool {
@@ -36,7 +44,7 @@ impl Harm {
             Harm::Repeated => app.promises(Promise::AtMostOnce),
             Harm::Altered => app.promises(Promise::ExactlyOnce),
             Harm::Reordered => app.promises(Promise::Order),
-            Harm::Aborted | Harm::State => true,
+            Harm::Aborted | Harm::State | Harm::Stalled => true,
         }
     }
 }
@@ -69,6 +77,10 @@ pub struct Outcome {
     pub reordered: Vec<(Input, i64)>,
     /// Whether the effects of a key are in several partitions of a topic, where they have no order.
     pub is_spread: bool,
+    /// Whether the application stopped working, and no liveness probe would have helped. Only a trial that runs alone proves that.
+    pub has_stall: bool,
+    /// Whether that is proved.
+    pub is_stalled: bool,
 }
 
 impl Outcome {
@@ -96,7 +108,7 @@ impl Outcome {
                     marks.keys().map(|(partition, _)| *partition).collect();
                 let is_done = |one: &Input| marked.contains(&one.partition) || is_behind(one);
                 // An application that swallows errors may never mend its connection, and commit the last records too.
-                let has_given_up = is_through && trial.action().is_some_and(Action::is_failure);
+                let has_given_up = is_through && trial.failure().is_some();
                 has_given_up
                     || last.iter().all(is_done)
                         && marks.values().all(|id| !expected.counts.lacks(&got, *id))
@@ -128,7 +140,10 @@ impl Outcome {
         altered.retain(|_| proves_contents);
         let wrong_rows = if proves_state { wrong_rows } else { 0 };
         let (reordered, is_spread) = order(&trial.inputs, &end.effects);
+        let has_stall = has_stall(&expected.app, end);
         Outcome {
+            has_stall,
+            is_stalled: has_stall && trial.is_alone,
             got,
             has_worked_on,
             lost,
@@ -144,21 +159,25 @@ impl Outcome {
         }
     }
 
-    /// The records with this damage. A wrong state names none.
+    /// The records with this damage. A wrong state and a stall name none.
     pub(crate) fn records(&self, harm: Harm) -> Vec<&Input> {
         match harm {
             Harm::Lost => self.lost.iter().collect(),
             Harm::Aborted => self.aborted.iter().collect(),
             Harm::Repeated => self.repeated.iter().collect(),
-            Harm::State => Vec::new(),
+            Harm::State | Harm::Stalled => Vec::new(),
             Harm::Altered => self.altered.iter().collect(),
             Harm::Reordered => self.reordered.iter().map(|(input, _)| input).collect(),
         }
     }
 
-    /// How many records or rows have this damage.
+    /// How many records or rows have this damage. A stall counts once.
     pub fn count(&self, harm: Harm) -> u64 {
-        (if harm == Harm::State { self.wrong_rows } else { self.records(harm).len() }) as u64
+        match harm {
+            Harm::State => self.wrong_rows as u64,
+            Harm::Stalled => self.is_stalled.into(),
+            _ => self.records(harm).len() as u64,
+        }
     }
 
     /// The kinds of damage that break a promise, the worst first.
@@ -191,11 +210,15 @@ impl Outcome {
         let is_open = self.is_open(app);
         match (trial.ended(), unreadable) {
             (None, _) => reason("unfinished", "The history ends before the trial does."),
+            _ if self.has_stall => reason(
+                "stall-not-repeated",
+                "The application stopped working, and the trial was not repeated alone.",
+            ),
             (Some(End { trouble: Some(trouble), .. }), _) => Some(trouble.clone()),
             (_, Some(why)) => {
                 reason("request-not-understood", &format!("A request could not be read: {why}."))
             }
-            _ if trial.point.is_some() && !trial.is_reached => {
+            _ if trial.point.is_some() && !trial.is_reached() => {
                 reason("point-not-reached", "The application never sent that request.")
             }
             _ if is_open && self.is_hasty => reason(
@@ -225,6 +248,15 @@ impl Outcome {
             return Verdict::Invalid;
         }
         self.doubt(app, trial).map_or(Verdict::Valid, |_| Verdict::Unknown)
+    }
+}
+
+fn has_stall(app: &Application, end: &End) -> bool {
+    let Some(stall) = &end.stall else { return false };
+    match &end.trouble {
+        // Perjury's own failure proves nothing.
+        Some(trouble) => !["interrupted", "client-error"].contains(&&*trouble.code),
+        None => !app.liveness_probe || stall.exit.is_some(),
     }
 }
 

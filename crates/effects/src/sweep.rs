@@ -51,9 +51,9 @@ impl Sweep {
                 entry => own.push(at(row), entry),
             }
         } else if history.kind(row) == Kind::Invoke {
-            let (life, request) = (number(history, row, "life")?, parse(history, row)?);
+            let (process, request) = (number(history, row, "life")?, parse(history, row)?);
             let answer = history.pair(row).map(|end| (at(end), history.kind(end) == Kind::Ok));
-            own.exchanges.push(Exchange { at: at(row), life, request, answer });
+            own.exchanges.push(Exchange { at: at(row), process, request, answer });
         }
         Some(())
     }

@@ -1,7 +1,7 @@
 //! What is known of one trial. The recorder builds it as it goes, and a check from the rows.
 
 use crate::entry::{End, Entry, Input, Part, Strike};
-use crate::point::{Action, Point};
+use crate::point::{Action, Failure, Point, When};
 use perjury_history::wire::{Offsets, Request};
 
 /// The index of a row, and its time in nanoseconds.
@@ -13,7 +13,7 @@ pub struct Exchange {
     /// Its row and its time.
     pub at: At,
     /// The process that sent it.
-    pub life: u32,
+    pub process: u32,
     /// What it says.
     pub request: Request,
     /// The row and the time of its answer, and whether that was a success; absent if it never arrived.
@@ -46,8 +46,10 @@ pub struct Trial {
     pub shortcuts: bool,
     /// When it began, in nanoseconds.
     pub began: i64,
-    /// Whether its crash point was reached.
-    pub is_reached: bool,
+    /// Whether it repeats one in which the application stopped working, while no other trial runs.
+    pub is_alone: bool,
+    /// How many of the inputs were fed when its crash point was first reached, and where that was.
+    pub reached: Option<(usize, At)>,
     /// The records for which effects are due, in the order in which they were fed.
     pub inputs: Vec<Input>,
     /// The others: those that were aborted, and those that wait in a join.
@@ -72,10 +74,11 @@ impl Trial {
     /// Takes note of an entry.
     pub fn push(&mut self, at: At, entry: Entry) {
         match entry {
-            Entry::Trial { point, shortcuts } => {
-                (self.point, self.shortcuts, self.began) = (point, shortcuts, at.1);
+            Entry::Trial { point, shortcuts, alone } => {
+                (self.point, self.began) = (point, at.1);
+                (self.shortcuts, self.is_alone) = (shortcuts, alone);
             }
-            Entry::Exited { life, how } => self.exits.push((at, life, how)),
+            Entry::Exited { process, how } => self.exits.push((at, process, how)),
             Entry::Fed { records, last } => {
                 self.first_fed.get_or_insert(at);
                 if last {
@@ -89,8 +92,8 @@ impl Trial {
                 }
             }
             Entry::Settled { state } => self.settled = Some(state),
-            Entry::Reached {} => self.is_reached = true,
-            Entry::Struck { life, strike } => self.strikes.push((at, life, strike)),
+            Entry::Reached {} => self.reached = self.reached.or(Some((self.inputs.len(), at))),
+            Entry::Struck { process, strike } => self.strikes.push((at, process, strike)),
             Entry::Ended(end) => self.end = Some((at, end)),
             Entry::Started { .. } | Entry::Planned { .. } => {}
         }
@@ -108,7 +111,22 @@ impl Trial {
 
     /// The action of its crash point.
     pub fn action(&self) -> Option<Action> {
-        self.point.as_ref()?.action()
+        self.point.as_ref()?.action
+    }
+
+    /// The failure of its crash point.
+    pub fn failure(&self) -> Option<Failure> {
+        self.point.as_ref()?.failure
+    }
+
+    /// The moment of its crash point.
+    pub fn when(&self) -> Option<&When> {
+        self.point.as_ref().map(|point| &point.when)
+    }
+
+    /// Whether its crash point was reached.
+    pub fn is_reached(&self) -> bool {
+        self.reached.is_some()
     }
 
     /// Where this was first done to a process.
@@ -116,9 +134,13 @@ impl Trial {
         self.strikes.iter().find(|(.., strike)| *strike == wanted).map(|(at, ..)| *at)
     }
 
-    /// Without the restart that follows the wait for missing results, which explains nothing.
-    pub(crate) fn before_last_restart(&self) -> Trial {
+    /// Without what explains nothing: the ends of processes before the crash point, and the restart that follows the wait for missing results.
+    pub(crate) fn of_fault(&self) -> Trial {
         let mut trial = self.clone();
+        if let Some((_, reached)) = self.reached {
+            trial.strikes.retain(|(at, ..)| *at > reached);
+            trial.exits.retain(|(at, ..)| *at > reached);
+        }
         let has_waited = self.ended().is_some_and(|end| end.waited_ms.is_some());
         let restart =
             self.strikes.iter().rfind(|(.., strike)| has_waited && *strike == Strike::Restart);
@@ -143,8 +165,11 @@ impl Trial {
     }
 
     /// The transactional ids that a process has used, or with `None` that any has.
-    pub fn transactional_ids(&self, life: Option<u32>) -> impl Iterator<Item = &str> {
-        let own = self.exchanges.iter().filter(move |one| life.is_none_or(|life| one.life == life));
+    pub fn transactional_ids(&self, process: Option<u32>) -> impl Iterator<Item = &str> {
+        let own = self
+            .exchanges
+            .iter()
+            .filter(move |one| process.is_none_or(|process| one.process == process));
         own.filter_map(|exchange| match &exchange.request {
             Request::InitProducerId { transactional_id, .. } => Some(transactional_id.as_str()),
             _ => None,

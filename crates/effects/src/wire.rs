@@ -106,24 +106,45 @@ impl<'t> Wire<'t> {
         self.commits().filter(|commit| is_plain(commit)).map(one).collect()
     }
 
-    /// The first commit that vouches for more output than was acknowledged when it was sent. Where records pass through other topics on
-    /// their way, or wait in a join, their count proves nothing.
-    pub(crate) fn commit_ahead(self, expected: &Expected) -> Option<(u64, u64)> {
+    /// The commits that vouch for more output than was acknowledged when they were sent, with both numbers. Where records pass through
+    /// other topics on their way, or wait in a join, their count proves nothing.
+    fn commits_ahead(self, expected: &Expected) -> Vec<(&'t Exchange, u64, u64)> {
         if self.has_inner_topics() || self.trial.others.iter().any(|one| one.part == Part::Waiting)
         {
-            return None;
+            return Vec::new();
         }
         let accepted = self.writes().filter(|write| write.exchange.is_ok());
         let answers = accepted.filter_map(|w| Some((w.exchange.answer?.0, w.records)));
         let mut answers = BTreeMap::from_iter(answers).into_iter().peekable();
         let mut acknowledged: u64 = 0;
-        self.vouching(expected).into_iter().find_map(|(commit, vouched)| {
+        let ahead = self.vouching(expected).into_iter().filter_map(|(commit, vouched)| {
             while let Some((_, records)) = answers.next_if(|(at, _)| *at < commit.at) {
                 acknowledged = acknowledged.saturating_add(records);
             }
-            (vouched > acknowledged).then_some((vouched, acknowledged))
-        })
+            (vouched > acknowledged).then_some((commit, vouched, acknowledged))
+        });
+        ahead.collect()
     }
+
+    /// The numbers of the first such commit.
+    pub(crate) fn commit_ahead(self, expected: &Expected) -> Option<(u64, u64)> {
+        self.commits_ahead(expected)
+            .first()
+            .map(|(_, vouched, acknowledged)| (*vouched, *acknowledged))
+    }
+}
+
+/// The commits of a rehearsal that were ahead of their output.
+pub fn commits_ahead<'t>(
+    app: &'t Application,
+    rehearsal: &'t Trial,
+    expected: &Expected,
+) -> Vec<&'t Exchange> {
+    Wire { app, trial: rehearsal }
+        .commits_ahead(expected)
+        .into_iter()
+        .map(|(commit, ..)| commit)
+        .collect()
 }
 
 pub(crate) fn is_plain(commit: &Exchange) -> bool {

@@ -88,6 +88,11 @@ pub enum Request {
         /// Whether it is a request of HTTP/1.
         http: bool,
     },
+    /// A client asks where partitions begin or end.
+    ListOffsets {
+        /// The topic-partitions.
+        partitions: Vec<String>,
+    },
 }
 
 /// A member of a consumer group.
@@ -133,9 +138,9 @@ pub struct Moment {
     pub at: u64,
 }
 
-impl fmt::Display for Moment {
+impl fmt::Display for Api {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.api {
+        match self {
             Api::Sync => f.write_str("sync"),
             Api::Fetch => f.write_str("fetch"),
             Api::Produce(topic) => write!(f, "produce:{topic}"),
@@ -143,8 +148,13 @@ impl fmt::Display for Moment {
             Api::EndTxn => f.write_str("end-txn"),
             Api::Call(service) => write!(f, "call:{service}"),
             Api::Write => f.write_str("write"),
-        }?;
-        write!(f, "@{}", self.at)
+        }
+    }
+}
+
+impl fmt::Display for Moment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}@{}", self.api, self.at)
     }
 }
 

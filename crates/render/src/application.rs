@@ -33,6 +33,7 @@ pub(crate) fn table(report: &Report) -> Vec<String> {
 pub(crate) fn title(report: &Report) -> Option<String> {
     let finding = report.findings.first()?;
     let what = match finding.anomaly.as_str() {
+        "no-recovery" => "No recovery".to_owned(),
         "wrong-state" => "Wrong state".to_owned(),
         "altered-effect" => "Wrong results".to_owned(),
         "aborted-effect" => "Aborted records processed".to_owned(),

@@ -1,5 +1,6 @@
 //! Protobuf's binary encoding, from and to its JSON mapping.
 
+use super::google::{self, CommonTypes};
 use super::registry::{Registry, Schema};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::prost::Message;
@@ -21,7 +22,7 @@ impl Beside {
             .skip(1)
             .map(|folder| folder.join(name))
             .find(|path| path.is_file())?;
-        Some(crate::input::text(&found))
+        Some(crate::text::read(&found))
     }
 }
 
@@ -43,6 +44,7 @@ pub(super) fn read(
     let mut resolver = ChainFileResolver::new();
     resolver.add(GoogleFileResolver::new());
     resolver.add(beside.clone());
+    resolver.add(CommonTypes);
     let own = beside.0.file_name().unwrap_or_default().to_string_lossy();
     let mut compiler = protox::Compiler::with_file_resolver(resolver);
     // This form has the line and the column.
@@ -64,9 +66,9 @@ fn register(
     registry: &mut Registry,
 ) -> Result<u32, String> {
     let mut references = Vec::new();
-    for import in
-        file.dependencies().filter(|import| !import.name().starts_with("google/protobuf/"))
-    {
+    let is_known =
+        |name: &str| name.starts_with("google/protobuf/") || name.starts_with(google::FOLDER);
+    for import in file.dependencies().filter(|import| !is_known(import.name())) {
         register(&import, import.name(), beside, registry)?;
         references.push(json!({"name": import.name(), "subject": import.name(), "version": 1}));
     }
@@ -97,7 +99,7 @@ pub(super) fn after_place(mut bytes: &[u8]) -> Option<&[u8]> {
     Some(bytes)
 }
 
-pub(super) fn encode(message: &MessageDescriptor, json: Value) -> Result<Vec<u8>, String> {
+pub(super) fn encode(message: &MessageDescriptor, json: &Value) -> Result<Vec<u8>, String> {
     DynamicMessage::deserialize(message.clone(), json)
         .map(|whole| whole.encode_to_vec())
         .map_err(|error| error.to_string())

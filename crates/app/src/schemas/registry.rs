@@ -1,5 +1,6 @@
 //! The part of Confluent's schema registry that serializers use. It checks no compatibility.
 
+use apache_avro::Uuid;
 use axum::extract::{Path, RawQuery, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
@@ -31,6 +32,19 @@ impl Schema {
     pub(super) fn avro(schema: String) -> Schema {
         Schema { schema, ..Schema::default() }
     }
+
+    pub(super) fn json(schema: String) -> Schema {
+        Schema { schema, schema_type: Some(JSON.into()), ..Schema::default() }
+    }
+}
+
+const JSON: &str = "JSON";
+/// The GUID of a schema is this number with its id in the last four bytes.
+const GUIDS: u128 = 0x7065_726a_7572_4000_8000_0000 << 32;
+
+/// The id of the schema with this GUID.
+pub(super) fn id_of(guid: Uuid) -> Option<u32> {
+    (guid.as_u128() ^ GUIDS).try_into().ok()
 }
 
 #[derive(Debug, Default)]
@@ -61,9 +75,14 @@ impl Registry {
         self.schemas.get(&id)?.1.as_ref()
     }
 
+    pub(super) fn is_json(&self, id: u32) -> bool {
+        self.schemas.get(&id).is_some_and(|(schema, _)| schema.schema_type.as_deref() == Some(JSON))
+    }
+
     fn show(&self, id: u32, subject: Option<&str>, query: Option<String>) -> Answer {
         let (schema, _) = self.schemas.get(&id).ok_or_else(|| missing(40403, "Schema"))?;
         let mut json = json!(schema);
+        json["guid"] = Uuid::from_u128(GUIDS | u128::from(id)).to_string().into();
         if let Some(serialized) = schema
             .serialized
             .as_ref()
@@ -106,6 +125,7 @@ impl Server {
     pub(super) async fn start(registry: Arc<Mutex<Registry>>) -> std::io::Result<Server> {
         let routes = Router::new()
             .route("/schemas/ids/{id}", get(by_id))
+            .route("/schemas/guids/{guid}", get(by_guid))
             .route("/subjects", get(subjects))
             // A client that may not register looks its schema up, which a deployment would have registered.
             .route("/subjects/{subject}", post(register))
@@ -121,6 +141,11 @@ impl Server {
 }
 
 async fn by_id(registry: Shared, Path(id): Path<u32>, RawQuery(query): RawQuery) -> Answer {
+    registry.lock().show(id, None, query)
+}
+
+async fn by_guid(registry: Shared, Path(guid): Path<String>, RawQuery(query): RawQuery) -> Answer {
+    let id = guid.parse().ok().and_then(id_of).ok_or_else(|| missing(40403, "Schema"))?;
     registry.lock().show(id, None, query)
 }
 

@@ -54,6 +54,7 @@ pub(super) fn request(head: RequestHead, frame: &Frame, oldest: i16) -> Option<R
             Err("it is newer than what was offered".to_owned())
         }
         ApiKey::ApiVersions => Ok(body(head, frame).ok().map(greeting)),
+        ApiKey::ListOffsets => Ok(body(head, frame).ok().map(|(_, body)| list_offsets(&body))),
         ApiKey::Produce => body(head, frame).map(|(_, body)| Some(produce(&body))),
         ApiKey::Fetch | ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit => offsets(api, head, frame),
         ApiKey::EndTxn => body::<EndTxnRequest>(head, frame)
@@ -83,6 +84,13 @@ fn greeting((header, body): (RequestHeader, ApiVersionsRequest)) -> Request {
         format!("{} {}", body.client_software_name, body.client_software_version)
     };
     Request::ApiVersions { client }
+}
+
+fn list_offsets(body: &ListOffsetsRequest) -> Request {
+    let partitions = body.topics.iter().flat_map(|topic| {
+        topic.partitions.iter().map(|one| format!("{}-{}", topic.name.0, one.partition_index))
+    });
+    Request::ListOffsets { partitions: partitions.collect() }
 }
 
 fn offsets(api: ApiKey, head: RequestHead, frame: &Frame) -> Result<Option<Request>, String> {

@@ -128,8 +128,8 @@ impl Tap for Tripwire {
     }
 
     async fn request_of(&self, client: ClientId, node: NodeId, request: Request) -> Passage {
-        // Witnesses greet a node to see whether it answers.
-        if matches!(request, Request::ApiVersions { .. }) {
+        // Witnesses greet a node to see whether it answers, and ask where its logs end.
+        if matches!(request, Request::ApiVersions { .. } | Request::ListOffsets { .. }) {
             return Passage { fate: Fate::Forward, number: None };
         }
         loop {

@@ -6,9 +6,10 @@
 use super::{Facts, Judged, ledger};
 use crate::cause::Case;
 use crate::chain;
-use crate::entry::{Application, Input, Part};
+use crate::entry::{Application, Input, Part, Strike};
 use crate::outcome::{Harm, Outcome};
 use crate::point::{Action, Point};
+use crate::trial::Trial;
 use crate::wire::Wire;
 use perjury_report::catalogue::Rules;
 use perjury_report::finding::Finding;
@@ -27,6 +28,8 @@ pub(super) fn keep_asked(outcome: &mut Outcome, app: &Application, rules: &Rules
     outcome.repeated.retain(|_| is_asked(Harm::Repeated));
     outcome.altered.retain(|_| is_asked(Harm::Altered));
     outcome.wrong_rows *= usize::from(is_asked(Harm::State));
+    outcome.has_stall &= is_asked(Harm::Stalled);
+    outcome.is_stalled &= outcome.has_stall;
     outcome.reordered.retain(|_| is_asked(Harm::Reordered) && Harm::Reordered.breaks(app));
 }
 
@@ -77,6 +80,10 @@ pub(super) fn tell(facts: &Facts<'_>, examples_max: usize, report: &mut Report) 
             let quote = worst.trial.ended().and_then(|end| end.quote.as_ref());
             let quote = quote.filter(|_| matches!(first.harm, Harm::State | Harm::Altered));
             report.notes.splice(..0, quote.map(|quote| format!("For example: {quote}")));
+            let stall = worst.trial.ended().and_then(|end| end.stall.as_ref());
+            let output =
+                stall.filter(|_| first.harm == Harm::Stalled).and_then(|one| one.output.as_ref());
+            report.notes.splice(..0, output.map(|output| format!("Its last output: {output}")));
             report.notes.extend(waiting(facts).into_iter().chain(confirmation(facts)));
         }
     }
@@ -94,7 +101,8 @@ pub(super) fn tell(facts: &Facts<'_>, examples_max: usize, report: &mut Report) 
 }
 
 impl<'t> Shown<'t> {
-    /// A rehearsal tells it if it needs no fault. Otherwise the worst trial does among those with the first proved cause.
+    /// A rehearsal tells it if it needs no fault. Otherwise the worst trial does among those with the first proved cause, and one
+    /// with a single fault if there is one.
     fn of(harm: Harm, facts: &'t Facts<'t>, examples_max: usize) -> Option<Shown<'t>> {
         let mut seen = BTreeSet::new();
         let damaged = facts
@@ -113,11 +121,12 @@ impl<'t> Shown<'t> {
         let (most, points) = (all.iter().map(|told| told.anomaly.count).max()?, all.len());
         let cause = |told: &Told<'_>| told.finding.as_ref()?.cause.clone();
         let first = all.iter().find_map(cause);
+        let is_simple = |trial: &Trial| trial.failure().is_none() || trial.action().is_none();
         let mut told = all
             .into_iter()
             .rev()
             .filter(|told| cause(told) == first)
-            .max_by_key(|told| told.anomaly.count)?;
+            .max_by_key(|told| (is_simple(told.one.trial), told.anomaly.count))?;
         if let Some(example) = told.anomaly.examples.first_mut() {
             example.more.extend(told.finding.is_some().then(|| ("points".to_owned(), findings)));
             let program = &facts.app.program;
@@ -132,6 +141,10 @@ impl<'t> Shown<'t> {
     fn sentences(&self, facts: &Facts<'_>, reached: u64) -> (String, String) {
         let Told { one, anomaly, .. } = &self.told;
         let all = match self.harm {
+            Harm::Stalled => {
+                let what = format!("your application did not recover {}", when(one));
+                return (what.clone(), words::capital(&what) + ".");
+            }
             Harm::Aborted => {
                 let aborted = one.trial.others.iter().filter(|input| input.part == Part::Aborted);
                 words::counted(aborted.count() as u64, "aborted record", "aborted records")
@@ -147,7 +160,8 @@ impl<'t> Shown<'t> {
         let allowed = if self.harm.breaks(facts.app) { "" } else { ", which its promise allows" };
         if self.points > 1 {
             let what = format!(
-                "your application {verb} up to {most} of {all}, at {} of {reached} crash points",
+                "your application {verb} {}{most} of {all}, at {} of {reached} crash points",
+                if self.most > 1 { "up to " } else { "" },
                 self.points
             );
             let answer = format!(
@@ -161,7 +175,8 @@ impl<'t> Shown<'t> {
         let places = if anomaly.places.is_empty() || !allowed.is_empty() {
             String::new()
         } else {
-            format!(": {}", places(&anomaly.places))
+            let own = ids(self.harm, facts, one);
+            format!(": {}", own.unwrap_or_else(|| places(&anomaly.places)))
         };
         let answer = format!("{}{places}{allowed}. That was {when}.", words::capital(&what));
         (if one.trial.point.is_some() { what + &places } else { format!("{what} {when}") }, answer)
@@ -195,6 +210,14 @@ fn offsets(place: &Place) -> String {
     }
 }
 
+/// The ids of the damaged records, if a command has fed them. Their places then mean nothing to the user.
+fn ids(harm: Harm, facts: &Facts<'_>, one: &Judged<'_>) -> Option<String> {
+    let ids = Vec::from_iter(one.outcome.records(harm).iter().map(|input| input.id));
+    let word = if ids.len() == 1 { "id" } else { "ids" };
+    (facts.app.inputs.is_empty() && !ids.is_empty())
+        .then(|| format!("{word} {}", words::list_some(&ids, 3)))
+}
+
 /// "orders-1, offsets 20–29".
 fn places(places: &[Place]) -> String {
     let one = |place: &Place| format!("{}, {}", place.key, offsets(place));
@@ -217,6 +240,12 @@ fn examples(harm: Harm, facts: &Facts<'_>, one: &Judged<'_>) -> Vec<Example> {
         .into_iter()
         .collect(),
     };
+    if harm == Harm::Stalled {
+        return vec![example(
+            format!("The application did not go back to work by itself {when}."),
+            None,
+        )];
+    }
     if harm == Harm::State {
         let rows = words::counted(one.outcome.count(harm), "row", "rows");
         return vec![example(
@@ -236,10 +265,11 @@ fn examples(harm: Harm, facts: &Facts<'_>, one: &Judged<'_>) -> Vec<Example> {
             (Harm::Altered, _) => "had an effect with other contents".to_owned(),
             _ => effects(facts, one, *id),
         };
-        example(
-            format!("Record {id}, at offset {offset} of {partition}, {what} {when}."),
-            Some(input),
-        )
+        let place = match facts.app.inputs.is_empty() {
+            true => String::new(),
+            false => format!(", at offset {offset} of {partition},"),
+        };
+        example(format!("Record {id}{place} {what} {when}."), Some(input))
     };
     one.outcome.records(harm).into_iter().map(of_record).collect()
 }
@@ -288,7 +318,7 @@ impl<'t> Told<'t> {
         else {
             return;
         };
-        let trial = one.trial.before_last_restart();
+        let trial = one.trial.of_fault();
         let case = Case {
             wire: Wire { app: facts.app, trial: &trial },
             outcome: &one.outcome,
@@ -311,15 +341,21 @@ impl<'t> Told<'t> {
             label: label.into(),
             mark: Mark::Damage,
         };
-        let log = place.map(|place| Excerpt {
+        let log = place.filter(|_| !facts.app.inputs.is_empty()).map(|place| Excerpt {
             key: place.key.clone(),
             cells: place.offsets.ranges.iter().take(4).map(cell).collect(),
         });
-        let end = place.map_or("wrong state".into(), |place| {
-            format!("{} of {} {}", offsets(place), place.key, words.label)
-        });
+        let records = ids(harm, facts, one)
+            .or_else(|| place.map(|one| format!("{} of {}", offsets(one), one.key)));
+        let end = match records {
+            Some(records) => format!("{records} {}", words.label),
+            None if harm == Harm::Stalled => "no recovery".into(),
+            None => "wrong state".into(),
+        };
         let (chain, diagram) = chain::tell(&case, &end, Vec::from_iter(log));
-        self.remedy = cause.as_ref().map(|cause| cause.remedy);
+        let is_of_result = matches!(harm, Harm::State | Harm::Altered);
+        self.remedy =
+            cause.as_ref().map(|cause| cause.remedy).or(is_of_result.then_some(words.entry.advice));
         self.finding = Some(Finding {
             signature: cause.as_ref().map_or(words.entry.name, |cause| cause.name).into(),
             anomaly: words.entry.name.into(),
@@ -343,10 +379,14 @@ impl<'t> Told<'t> {
 /// How long results were waited for in vain.
 fn waiting(facts: &Facts<'_>) -> Option<String> {
     let lacking = facts.judged.iter().filter(|one| !one.outcome.is_whole(facts.app));
-    let seconds = lacking.filter_map(|one| one.trial.ended()?.waited_ms).max()? / 1000;
-    Some(format!(
-        "Neither waiting for {seconds} s nor another restart helped. If results can come later, raise --patience."
-    ))
+    let waits = lacking.filter_map(|one| {
+        Some((one.trial.ended()?.waited_ms? / 1000, one.trial.struck(Strike::Restart)))
+    });
+    let in_vain = match waits.max()? {
+        (seconds, Some(_)) => format!("Neither waiting for {seconds} s nor another restart helped"),
+        (seconds, None) => format!("Waiting for {seconds} s did not help"),
+    };
+    Some(format!("{in_vain}. If results can come later, raise --patience."))
 }
 
 /// What the trial without shortcuts showed, if there was one.

@@ -3,17 +3,19 @@
 use super::Facts;
 use crate::entry::Strike;
 use crate::outcome::Harm;
-use crate::point::{Action, Point};
+use crate::point::Point;
+use crate::table::{Row, Situation, TABLE};
 use crate::wire::Wire;
-use perjury_history::wire::Api;
+use perjury_history::wire::{Api, Request};
 use perjury_report::report::{ReasonDetail, Report, Sentence, Verdict};
 use perjury_report::words;
+use std::collections::BTreeSet;
 
 fn has_reached(facts: &Facts<'_>, is_wanted: impl Fn(&Point) -> bool) -> bool {
     facts
         .judged
         .iter()
-        .any(|one| one.trial.is_reached && one.trial.point.as_ref().is_some_and(&is_wanted))
+        .any(|one| one.trial.is_reached() && one.trial.point.as_ref().is_some_and(&is_wanted))
 }
 
 /// Nothing can be lost while nothing is committed, so such trials prove nothing.
@@ -57,6 +59,19 @@ pub(super) fn tell(facts: &Facts<'_>, report: &mut Report) {
             words::list_some(&hung, 3)
         ));
     }
+    let is_repeated = |point: &&Point| {
+        let mut own = facts.judged.iter().filter(|one| one.trial.point.as_ref() == Some(point));
+        own.any(|one| one.trial.is_alone && one.trial.is_over() && !one.outcome.has_stall)
+    };
+    let stalled = facts.judged.iter().filter(|one| one.outcome.has_stall);
+    let once =
+        Vec::from_iter(stalled.filter_map(|one| one.trial.point.as_ref()).filter(is_repeated));
+    if !once.is_empty() {
+        report.notes.push(format!(
+            "After {} the application stopped working for a while. It recovered when the trial was repeated alone.",
+            words::list_some(&once, 3)
+        ));
+    }
     if facts.expected.late_ms > 0 {
         report.notes.push(format!(
             "Some results came only after {} s of silence.",
@@ -98,20 +113,41 @@ fn uneven(facts: &Facts<'_>) -> Option<String> {
     (!parts.is_empty()).then(|| words::list(&parts))
 }
 
+/// Whether the application could meet what a row tries. Perjury cannot know of services that it was not told of.
+fn applies(row: &Row, facts: &Facts<'_>) -> bool {
+    let calls = |wanted: fn(bool) -> bool| {
+        facts
+            .rehearsal
+            .requests()
+            .any(|one| matches!(one, Request::Call { http, .. } if wanted(*http)))
+    };
+    match row.situation {
+        Situation::Services => true,
+        Situation::HttpErrors => calls(|http| http),
+        _ if row.moments.are_calls() => calls(|_| true),
+        Situation::Rebalances => !facts.app.inputs.is_empty(),
+        _ => !row.moments.are_writes() || facts.app.outputs().next().is_some(),
+    }
+}
+
 fn untried(facts: &Facts<'_>) -> Vec<&'static str> {
-    let lacks = |action| !has_reached(facts, |point| point.action() == Some(action));
-    let (app, reads) = (facts.app, !facts.app.inputs.is_empty());
-    let contents = match Harm::Altered.breaks(app) {
+    let situations = |is_wanted: &dyn Fn(&Row) -> bool| -> BTreeSet<Situation> {
+        TABLE.iter().filter(|row| is_wanted(row)).map(|row| row.situation).collect()
+    };
+    let tried = situations(&|row| has_reached(facts, |point| row.includes(point)));
+    let left = &situations(&|row| applies(row, facts)) - &tried;
+    let contents = match Harm::Altered.breaks(facts.app) {
         true => "contents that differ between the rehearsals",
         false => "the contents of effects",
     };
-    let all = [
-        (app.outputs().next().is_some() && lacks(Action::Fail), "failed writes"),
-        (lacks(Action::Down), "failures of other services (--downstream)"),
-        (reads && lacks(Action::Zombie), "rebalances (--instances 2)"),
-        (reads && !facts.can_show(Harm::Aborted), "aborted input (--aborted)"),
-        (facts.expected.compared.len() < app.effects.len(), contents),
+    let others = [
+        (
+            !facts.app.inputs.is_empty() && !facts.can_show(Harm::Aborted),
+            "aborted input (--aborted)",
+        ),
+        (facts.expected.compared.len() < facts.app.effects.len(), contents),
         (true, "a power loss"),
     ];
-    all.into_iter().filter(|(is_untried, _)| *is_untried).map(|(_, what)| what).collect()
+    let others = others.into_iter().filter(|(is_untried, _)| *is_untried).map(|(_, what)| what);
+    left.into_iter().map(Into::into).chain(others).collect()
 }

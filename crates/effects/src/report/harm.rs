@@ -52,6 +52,13 @@ impl Harm {
                 present: ("alter", "results"),
                 rule: "effects have the contents that they have without faults",
             },
+            Harm::Stalled => Words {
+                entry: &applications::NO_RECOVERY,
+                verb: "did not recover",
+                label: "did not recover",
+                present: ("stop", "the application"),
+                rule: "it goes back to work by itself after a fault",
+            },
             Harm::Reordered => Words {
                 entry: &applications::REORDERED_EFFECT,
                 verb: "reordered",

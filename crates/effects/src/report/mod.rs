@@ -148,6 +148,7 @@ impl<'t> Facts<'t> {
     fn can_show(&self, harm: Harm) -> bool {
         match harm {
             Harm::Aborted => self.rehearsal.others.iter().any(|input| input.part == Part::Aborted),
+            Harm::Stalled => true,
             Harm::State => !self.app.state.is_empty(),
             Harm::Altered => !self.expected.compared.is_empty(),
             Harm::Lost | Harm::Repeated | Harm::Reordered => !self.app.effects.is_empty(),

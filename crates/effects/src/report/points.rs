@@ -27,6 +27,7 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
         facts.judged.iter().map(|one| (one.trial.number, one)).collect();
     let verdict = |one: &Judged<'_>| one.outcome.verdict(facts.app, one.trial);
     let mut harmful = Vec::new();
+    let is_broken = facts.judged.iter().any(|one| verdict(one) == Verdict::Invalid);
     let points = by_point(sweep);
     for (point, trials) in &points {
         let own = || trials.iter().filter_map(|trial| judged.get(&trial.number).copied());
@@ -45,12 +46,15 @@ pub(super) fn tell(facts: &Facts<'_>, sweep: &Sweep, report: &mut Report) {
             code,
             message: format!("The crash point {point} is undecided. {message}"),
         };
+        // After a violation, trials are left out on purpose.
+        let is_left_out = is_broken && told.is_none_or(|one| one.outcome.has_stall);
+        let doubt = doubt.filter(|_| !is_left_out);
         report
             .reason_details
             .extend(doubt.map(|doubt| if told.is_some() { named(doubt) } else { doubt }));
     }
     if points.is_empty() {
-        if facts.judged.iter().any(|one| verdict(one) == Verdict::Invalid) {
+        if is_broken {
             let text = "No crash point was tried, since the damage needs no fault.".into();
             return report.story.push(Sentence { text, ops: Vec::new() });
         }
@@ -77,18 +81,20 @@ fn untried() -> ReasonDetail {
 }
 
 fn row(point: &Point, told: Option<&Judged<'_>>, doubt: Option<&ReasonDetail>) -> FaultReport {
-    let damage = told
-        .into_iter()
-        .flat_map(|one| Harm::ALL.map(|harm| (one.outcome.count(harm), harm.words().label)));
+    let damage =
+        told.into_iter().flat_map(|one| Harm::ALL.map(|harm| (one.outcome.count(harm), harm)));
     let damage: Vec<String> = damage
         .filter(|(n, _)| *n > 0)
-        .map(|(n, how)| format!("{} {how}", words::count(n)))
+        .map(|(n, harm)| match harm {
+            Harm::Stalled => harm.words().label.to_owned(),
+            _ => format!("{} {}", words::count(n), harm.words().label),
+        })
         .collect();
     let result = match doubt {
         _ if told.is_none() => "Not tried.".to_owned(),
         Some(doubt) => doubt.message.clone(),
         None if damage.is_empty() => "No damage.".to_owned(),
-        None => format!("{}.", words::list(&damage)),
+        None => format!("{}.", words::capital(&words::list(&damage))),
     };
     let trial = told.map(|one| one.trial);
     FaultReport {
@@ -99,7 +105,7 @@ fn row(point: &Point, told: Option<&Judged<'_>>, doubt: Option<&ReasonDetail>) -
         key: None,
         start: trial.map(|trial| trial.began),
         end: trial.and_then(|trial| trial.end.as_ref()).map(|((_, time), _)| *time),
-        witnessed: trial.is_some_and(|trial| trial.is_reached),
+        witnessed: trial.is_some_and(|trial| trial.is_reached()),
         why: Some(result),
         election_ms: None,
         first_ok_send_after_ms: None,

@@ -15,7 +15,7 @@ pub const LOST_EFFECT: Entry = Entry {
     origin: Origin::Perjury,
     clause: Clause::Processing,
     meaning: "A record had fewer effects than in the rehearsal, and the application has moved past it for good.",
-    impact: "The record is still in Kafka, but what it should have caused never happens.",
+    impact: "What the record should have caused never happens.",
     how: "After the fault, Perjury feeds further records and waits for their effects. A record is lost if its own are still missing when no \
           transaction is open, the application has idled and been restarted, and its position is beyond the record.",
     causes: &[
@@ -123,12 +123,33 @@ pub const WRONG_STATE: Entry = Entry {
     source: SOURCE,
 };
 
+/// An application that does not go back to work.
+pub const NO_RECOVERY: Entry = Entry {
+    name: "no-recovery",
+    counted: ("failure of the application to recover", "failures of the application to recover"),
+    title: "the application did not recover",
+    origin: Origin::Perjury,
+    clause: Clause::Processing,
+    meaning: "After a fault was over, the application did no work, or ended at every start.",
+    impact: "Records wait until an operator steps in. A supervisor does not restart a process that still runs.",
+    how: "Perjury starts an application again whenever it ends. If it still does not finish its input, the trial is repeated while no other \
+          runs, and waits for 60 s or --patience.",
+    causes: &[
+        "an error that ends the consumer's thread, and not the process",
+        "a lock file or a file that is half written, which a kill leaves behind",
+    ],
+    advice: "End the process when its work stops, and let a start cope with whatever a crash leaves behind.",
+    legal_if: "--liveness-probe, where a restart helps",
+    source: SOURCE,
+};
+
 /// All of them, the worst first.
-pub const EFFECTS: [&Entry; 6] = [
+pub const EFFECTS: [&Entry; 7] = [
     &LOST_EFFECT,
     &ABORTED_EFFECT,
     &REPEATED_EFFECT,
     &WRONG_STATE,
     &ALTERED_EFFECT,
     &REORDERED_EFFECT,
+    &NO_RECOVERY,
 ];

@@ -63,16 +63,20 @@ pub const BRIEF: [(&str, &str); 50] = [
 ];
 
 /// The same for the causes in applications.
-const OF_APPLICATIONS: [(&str, &str); 22] = [
+const OF_APPLICATIONS: [(&str, &str); 26] = [
     ("abort-without-rewind", "read on after an abort"),
     ("commit-before-flush", "committed before a flush"),
     ("commit-before-output", "committed before their output"),
     ("commit-before-work", "committed before the work"),
+    ("commit-beyond-end", "committed beyond the end of the log"),
     ("commit-on-shutdown", "committed during shutdown"),
     ("effect-not-idempotent", "the effect is not idempotent"),
+    ("ends-at-every-start", "it ends at every start"),
     ("failed-call-ignored", "a failed call was ignored"),
     ("failed-write-ignored", "a failed write was ignored"),
     ("forgotten-before-acknowledged", "forgotten before Kafka had them"),
+    ("idle-after-restart", "it does no work even after a restart"),
+    ("idle-until-restart", "it does no work until it is restarted"),
     ("join-state-lost", "waiting records were committed and not stored"),
     ("last-offset-committed", "commits are one too low"),
     ("no-transaction", "output without a transaction"),

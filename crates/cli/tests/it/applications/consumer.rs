@@ -1,12 +1,14 @@
 //! An application for the tests that CI runs, which needs no other language: this test binary, started again.
 
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
+use rdkafka::message::BorrowedMessage;
 use rdkafka::producer::{BaseProducer, BaseRecord, DeliveryResult, Producer, ProducerContext};
-use rdkafka::{ClientConfig, ClientContext, Message};
+use rdkafka::{ClientConfig, ClientContext, Message, Offset, TopicPartitionList};
 use std::io::{Read, Write};
 use std::time::Duration;
 
-/// The command that runs it. The modes are `right`, `no-flush`, `latest`, `stuck`, `file`, `uncommitted`, `seen-first`, `worker` and `webhook`.
+/// The command that runs it. The modes are `right`, `no-flush`, `latest`, `stuck`, `file`, `uncommitted`, `seen-first`, `worker`,
+/// `webhook`, `cold-start`, `one-ahead`, `deaf`, `locked`, `job` and `hasty-job`.
 pub(super) fn command(mode: &str) -> String {
     let this = std::env::current_exe().unwrap();
     let name = "applications::consumer::main";
@@ -35,7 +37,7 @@ fn call() -> std::io::Result<bool> {
     let mut service = std::net::TcpStream::connect(std::env::var("SERVICE").unwrap())?;
     service.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
     let mut status = [0; 12];
-    service.read_exact(&mut status).map(|()| !status.ends_with(b"503"))
+    service.read_exact(&mut status).map(|()| status[9] < b'4' || status.ends_with(b"404"))
 }
 
 /// Commits by the clock what it has only handed to another thread.
@@ -59,6 +61,54 @@ fn worker(mut config: ClientConfig, dir: &str) {
     }
 }
 
+/// Copies what has arrived since its last run to a file, and ends. It fetches nothing unless there is something.
+fn job(config: &ClientConfig, dir: &str, commits_first: bool) {
+    let (consumer, limit): (BaseConsumer, _) = (config.create().unwrap(), Duration::from_secs(60));
+    for partition in 0..2 {
+        let mut place = TopicPartitionList::new();
+        place.add_partition("orders", partition);
+        let mut place = consumer.committed_offsets(place, limit).unwrap();
+        let from = place.elements()[0].offset().to_raw().unwrap().max(0);
+        let (_, end) = consumer.fetch_watermarks("orders", partition, limit).unwrap();
+        if from == end {
+            continue;
+        }
+        place.set_all_offsets(Offset::Offset(from)).unwrap();
+        consumer.assign(&place).unwrap();
+        let orders = consumer.iter().flatten().take(usize::try_from(end - from).unwrap());
+        let lines: String = orders
+            .map(|one| [one.payload_view::<str>().unwrap().unwrap(), "\n"].concat())
+            .collect();
+        place.set_all_offsets(Offset::Offset(end)).unwrap();
+        if commits_first {
+            consumer.commit(&place, CommitMode::Sync).unwrap();
+        }
+        append(&format!("{dir}/invoices"), &lines);
+        consumer.commit(&place, CommitMode::Sync).unwrap();
+    }
+}
+
+/// The next order. While none comes, the mode `one-ahead` commits one more than its position.
+fn next<'c>(consumer: &'c BaseConsumer, mode: &str) -> BorrowedMessage<'c> {
+    loop {
+        match consumer.poll(Duration::from_millis(700)) {
+            Some(Ok(order)) => return order,
+            None if mode == "one-ahead" => {
+                let mut ahead = TopicPartitionList::new();
+                for one in consumer.position().unwrap().elements() {
+                    if let Offset::Offset(at) = one.offset() {
+                        ahead
+                            .add_partition_offset("orders", one.partition(), Offset::Offset(at + 1))
+                            .unwrap();
+                    }
+                }
+                let _ = consumer.commit(&ahead, CommitMode::Sync);
+            }
+            _ => {}
+        }
+    }
+}
+
 /// Filters every third order, and writes two invoices for each of the others.
 #[test]
 #[ignore = "not a test: the application that other tests start"]
@@ -78,9 +128,26 @@ fn main() {
     if mode == "worker" {
         return worker(config, &dir);
     }
+    if mode.ends_with("job") {
+        return job(&config, &dir, mode == "hasty-job");
+    }
+    // A queue on disk may be named after its destination.
+    let addresses =
+        ["KAFKA_BOOTSTRAP_SERVERS", "SERVICE"].map(|name| std::env::var(name).unwrap_or_default());
+    let file = format!("{dir}/addresses-{}", std::env::var("PERJURY_INSTANCE").unwrap());
+    let _ = std::os::unix::fs::symlink(addresses.join(" "), &file);
+    assert_eq!(std::fs::read_link(file).unwrap().to_str().unwrap(), addresses.join(" "));
+    if mode == "locked" {
+        std::fs::create_dir(format!("{dir}/lock")).expect("the folder is locked");
+    }
+    if mode == "deaf" {
+        std::panic::set_hook(Box::new(|_| std::thread::sleep(Duration::from_secs(600))));
+    }
+    let has_customers = mode != "cold-start" || call().unwrap_or(false);
     let consumer: BaseConsumer = config.create().unwrap();
     consumer.subscribe(&["orders"]).unwrap();
-    for order in consumer.iter().flatten() {
+    loop {
+        let order = next(&consumer, &mode);
         let text = order.payload_view::<str>().unwrap().unwrap();
         let id: u64 = text.trim_matches(|c: char| !c.is_ascii_digit()).parse().unwrap();
         if mode == "stuck" && order.offset() == 5 {
@@ -90,6 +157,7 @@ fn main() {
         let is_skipped = match &*mode {
             "seen-first" => std::fs::create_dir(format!("{dir}/{id}")).is_err(),
             "webhook" => !call().unwrap_or(false),
+            "cold-start" | "one-ahead" => !has_customers,
             _ => id.is_multiple_of(3),
         };
         if mode == "seen-first" && id == 7_310_001 {

@@ -2,7 +2,7 @@
 //!
 //! `PERJURY_SWEEPS` repeats the wrong ones, and `PERJURY_TRIALS` repeats each right one until it has had so many trials.
 
-use crate::support::{alone, binary, ended_within, stderr, stdout};
+use crate::support::{alone, binary, ended_within, left_out, stderr, stdout};
 use axum::http::Uri;
 use serde_json::Value;
 use std::fs::File;
@@ -40,7 +40,8 @@ fn sweep(language: &str, run: &str, options: &[&str]) -> Value {
     let (_turn, store) = (alone(), tempfile::tempdir().unwrap());
     let mut command = binary();
     command
-        .args(["--quiet", "app", "--input", "orders", "--no-confirm", "-o", "json", "--run", run])
+        .args(["--quiet", "app", "--no-confirm", "-o", "json", "--run", run])
+        .args(["--input", "orders"].iter().filter(|_| !options.contains(&"--feed")))
         .args(options);
     let output = ended_within(
         command.arg("--store").arg(store.path()).current_dir(examples(language)),
@@ -155,6 +156,39 @@ fn kafkajs() {
         (format!("node '{into}/with_kafkajs.mjs'"), ["--effects", "file:{dir}/invoices"]);
     is_wrong("frameworks", &run, &file, "commit-on-shutdown");
     is_right("frameworks", &format!("{run} each"), &file);
+}
+
+#[test]
+#[ignore = "needs Debian's rsyslog-kafka and clickhouse-server: cargo xtask applications"]
+fn rsyslog_and_clickhouse() {
+    // Debian's packages would also start services, so no check installs them.
+    if ["rsyslogd", "clickhouse-server"]
+        .iter()
+        .any(|name| Command::new(name).arg("--help").output().is_err())
+    {
+        return left_out("rsyslogd or clickhouse-server is not installed");
+    }
+    let fed = [
+        "--feed",
+        "echo {id} >> {dir}/orders",
+        "--effects",
+        "topic:invoices",
+        "--at",
+        "term-during-outage-produce:invoices@1",
+    ];
+    is_wrong(
+        "frameworks",
+        "rsyslogd -n -i NONE -f rsyslog.conf",
+        &fed,
+        "forgotten-before-acknowledged",
+    );
+    let table = [
+        "--value",
+        r#"{"id":{id}}"#,
+        "--effects",
+        "file:{dir}/data/default/invoices/data.TabSeparated",
+    ];
+    is_right("frameworks", "sh clickhouse.sh", &table);
 }
 
 /// Compiles the examples, and returns the command that runs one.

@@ -4,6 +4,7 @@
 mod consumer;
 mod examples;
 mod private;
+mod restarts;
 mod services;
 mod sweeps;
 

@@ -8,7 +8,7 @@ use crate::support::{latest, stderr, stdout};
 use serde_json::Value;
 use std::process::Command;
 
-fn found((code, report): &(i32, Value)) -> (&str, &str) {
+pub(super) fn found((code, report): &(i32, Value)) -> (&str, &str) {
     assert_eq!(*code, 1, "{report:#}");
     ["anomaly", "cause"]
         .map(|field| report["findings"][0][field].as_str().unwrap_or_default())
@@ -29,13 +29,18 @@ fn a_call_that_fails_and_is_ignored_loses_its_record() {
         "refuse-call:shop@9",
         "--at",
         "kill-after-call:shop@1",
-        "-j3",
+        "--at",
+        "http-429-call:shop@1",
+        "-j4",
     ];
     let swept = home
         .sweep(&format!("SERVICE={{shop}} {}", command("webhook")), &[&SMALL, &TOPIC, &options]);
     assert_eq!(found(&swept), ("lost-effect", "failed-call-ignored"));
     let points = &swept.1["availability"]["faults"];
     assert_eq!([&points[1]["why"], &points[2]["why"]], ["1 lost.", "No damage."]);
+    let throttled =
+        &swept.1["anomalies"]["lost-effect"]["examples"][0]["points"]["http-429-call:shop@1"];
+    assert!(throttled["why"].as_str().unwrap().contains("status 429"), "{throttled:#}");
 }
 
 #[test]

@@ -82,6 +82,10 @@ fn an_application_that_filters_and_has_several_effects_is_valid_at_every_point()
         "cut",
         "fail",
         "outage",
+        "down-fetch@start",
+        "term-during-outage",
+        "kill@rest",
+        "kill-after-commit@backlog",
     ] {
         assert!(
             points.iter().any(|point| point["f"].as_str().unwrap().starts_with(action)),

@@ -1,12 +1,14 @@
 //! Why a trial lost, repeated or reordered records, as far as its requests prove it, and what to change.
 
+mod restarts;
+
 use crate::entry::{Input, Part, Promise, Source, Strike};
 use crate::expected::Expected;
 use crate::outcome::{Harm, Outcome};
-use crate::point::{Action, Point};
+use crate::point::{Action, Failure};
 use crate::trial::{Exchange, Trial};
 use crate::wire::{Wire, is_plain};
-use perjury_history::wire::{Api, Moment, Request};
+use perjury_history::wire::{Api, Request};
 
 /// A proved cause. Its name has an entry in the catalogue's briefs.
 pub(crate) struct Cause {
@@ -34,7 +36,7 @@ pub(crate) struct Case<'t> {
 }
 
 impl<'t> Case<'t> {
-    /// The cause of its damage. Requests do not show why a result is wrong.
+    /// The cause of its damage. Of a wrong result, requests show only a failure that was passed over.
     pub(crate) fn cause(&self, harm: Harm) -> Option<Cause> {
         match harm {
             Harm::Aborted => cause(
@@ -46,7 +48,10 @@ impl<'t> Case<'t> {
             _ if self.wire.trial.point.is_none() => None,
             Harm::Lost => self.of_loss(),
             Harm::Repeated => self.of_repetition(),
-            Harm::State | Harm::Altered => None,
+            Harm::State | Harm::Altered => {
+                self.ignored_failure().filter(|_| self.has_passed_failure())
+            }
+            Harm::Stalled => self.of_stall(),
         }
     }
 
@@ -56,18 +61,20 @@ impl<'t> Case<'t> {
 
     /// Whether the fault was a retriable failure of a write, and nothing more.
     fn is_failed_write(&self) -> bool {
-        let Some(Point::At(action, Moment { api, .. })) = &self.wire.trial.point else {
-            return false;
-        };
-        let has_lived = self.wire.trial.exits.is_empty();
-        matches!((action, api), (Action::Refuse | Action::Cut, Api::Produce(_))) && has_lived
+        let trial = self.wire.trial;
+        let is_once = trial.failure().is_some_and(|failure| !failure.lasts());
+        is_once && matches!(self.api(), Some(Api::Produce(_))) && trial.exits.is_empty()
+    }
+
+    fn api(&self) -> Option<&'t Api> {
+        self.wire.trial.point.as_ref()?.api()
     }
 
     /// Where the first process after the first fault began to read the record's partition.
     pub(crate) fn resumption(&self) -> Option<(&'t Exchange, i64)> {
-        let (struck, life, _) = self.wire.trial.strikes.first()?;
+        let (struck, process, _) = self.wire.trial.strikes.first()?;
         let mut starts = self.wire.trial.starts(&self.record.partition);
-        starts.find(|(fetch, _)| fetch.at > *struck && fetch.life != *life)
+        starts.find(|(fetch, _)| fetch.at > *struck && fetch.process != *process)
     }
 
     /// The accepted commit that passes the record, with its offset; not that of a process that started beyond the record.
@@ -80,7 +87,7 @@ impl<'t> Case<'t> {
         let first = all.find(|(_, committed)| committed > offset)?;
         // Of a process that was replaced, the last counts: its successor resumes there.
         Some(
-            all.filter(|(one, _)| beyond.is_some() && one.life == first.0.life)
+            all.filter(|(one, _)| beyond.is_some() && one.process == first.0.process)
                 .last()
                 .unwrap_or(first),
         )
@@ -123,11 +130,11 @@ impl<'t> Case<'t> {
     /// nothing else tells an unflushed producer from work that begins after the commit.
     fn has_output_under_way(&self) -> Option<bool> {
         let wire = Wire { trial: self.delayed?, ..self.wire };
-        let (_, life, _) = wire.trial.strikes.first()?;
+        let (_, process, _) = wire.trial.strikes.first()?;
         let vouching = wire.vouching(self.expected);
         let (_, vouched) =
-            vouching.iter().find(|(one, _)| one.life == *life && one.answer.is_none())?;
-        let own = wire.writes().filter(|write| write.exchange.life == *life);
+            vouching.iter().find(|(one, _)| one.process == *process && one.answer.is_none())?;
+        let own = wire.writes().filter(|write| write.exchange.process == *process);
         Some(own.fold(0, |all: u64, write| all.saturating_add(write.records)) >= *vouched)
     }
 
@@ -145,16 +152,27 @@ impl<'t> Case<'t> {
                 "Set acks=all.",
             );
         }
+        if let Some(cause) = self.beyond_end().or_else(|| self.of_restart_in_failure()) {
+            return Some(cause);
+        }
         let (_, struck, _) = self.wire.trial.strikes.first()?;
+        let is_other =
+            |(_, process, strike): &(_, u32, Strike)| process != struck && *strike != Strike::Heal;
         match (self.passing_commit(), self.resumption()) {
-            (Some((commit, offset)), _) if commit.life == *struck => {
+            (Some((commit, offset)), _) if commit.process == *struck => {
                 let ignored = self
                     .ignored_failure()
                     .filter(|_| self.is_failed_write() || !self.commits_ahead());
                 self.outside().or(ignored).or_else(|| self.early_commit(commit, offset))
             }
             // Of several faults, any may have done it.
-            _ if self.wire.trial.strikes.iter().any(|(_, life, _)| life != struck) => None,
+            _ if self.wire.trial.strikes.iter().any(is_other) => None,
+            (Some((commit, _)), _) if commit.process < *struck => None,
+            (_, None)
+                if self.wire.trial.failure().is_some() && self.wire.trial.action().is_some() =>
+            {
+                self.forgotten()
+            }
             (_, Some((_, start))) => self.of_successor(start),
             (_, None) => self.ignored_failure().or_else(|| self.forgotten()),
         }
@@ -164,7 +182,7 @@ impl<'t> Case<'t> {
     fn has_timed_out(&self) -> bool {
         let trial = self.wire.trial;
         let is_held =
-            matches!(trial.point, Some(Point::At(Action::Hold, Moment { api: Api::Call(_), .. })));
+            trial.action() == Some(Action::Hold) && matches!(self.api(), Some(Api::Call(_)));
         let Some((commit, _)) = self.passing_commit().filter(|_| is_held) else { return false };
         let mut calls =
             trial.exchanges.iter().filter(|one| matches!(one.request, Request::Call { .. }));
@@ -174,10 +192,14 @@ impl<'t> Case<'t> {
     /// The struck process went past a record whose write or call had failed.
     fn ignored_failure(&self) -> Option<Cause> {
         let trial = self.wire.trial;
-        let has_failed = trial.action().is_some_and(Action::is_failure) || self.has_timed_out();
+        let has_failed = trial.failure().is_some() || self.has_timed_out();
         let point = trial.point.as_ref().filter(|_| has_failed)?;
         let has_aborted =
             trial.requests().any(|request| *request == Request::EndTxn { commit: false });
+        let is_http =
+            self.failing().any(|one| matches!(one.request, Request::Call { http: true, .. }));
+        let status = point.failure.and_then(Failure::status).filter(|_| is_http);
+        let how = status.map(|status| format!(" with status {status}")).unwrap_or_default();
         match point.api()? {
             _ if !trial.exits.is_empty() && self.passing_commit().is_none() => None,
             Api::Produce(_) if has_aborted => cause(
@@ -192,7 +214,7 @@ impl<'t> Case<'t> {
             ),
             Api::Call(service) => cause(
                 "failed-call-ignored",
-                format!("A call to {service} failed. The application moved past these records all the same."),
+                format!("A call to {service} failed{how}. The application moved past these records all the same."),
                 "Do not move past a record whose call has failed: retry until it succeeds, or end the process without a commit.",
             ),
             _ => None,
@@ -304,8 +326,8 @@ impl<'t> Case<'t> {
         if let Some(cause) = self.retry("retried a write that had arrived") {
             return Some(cause);
         }
-        if let Some(Point::At(Action::Cut, Moment { api: Api::Call(service), .. })) =
-            &self.wire.trial.point
+        if let (Some(Failure::Cut), Some(Api::Call(service))) =
+            (self.wire.trial.failure(), self.api())
             && self.resumption().is_none()
         {
             let why = format!(

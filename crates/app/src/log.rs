@@ -1,12 +1,12 @@
 //! The rows of one trial: written to the history as they happen, and kept for the trial's own decisions.
 
-use perjury_effects::{Action, Entry, Exchange, Input, Trial};
+use perjury_effects::{Action, Entry, Exchange, Failure, Input, Strike, Trial};
 use perjury_history::wire::{Api, Moment, Offsets, Progress, Request};
 use perjury_history::{F, Kind, OpError, Payload, Process};
 use perjury_worker::recorder::{Draft, Recorder, RecorderError};
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tokio::time::Instant;
@@ -19,18 +19,32 @@ pub(crate) struct Journal {
     pub(crate) processes: AtomicU32,
 }
 
+/// A crash point that waits for its request.
+#[derive(Debug, Clone)]
+pub(crate) struct Trigger {
+    pub(crate) failure: Option<Failure>,
+    pub(crate) moment: Moment,
+    pub(crate) action: Option<Action>,
+}
+
+impl Trigger {
+    pub(crate) fn kill_after(api: Api, at: u64) -> Trigger {
+        Trigger { failure: None, moment: Moment { api, at }, action: Some(Action::KillAfter) }
+    }
+}
+
 /// A crash point that has been reached, and waits for its fault.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct Hit {
-    pub(crate) action: Action,
-    pub(crate) life: u32,
+    pub(crate) trigger: Trigger,
+    pub(crate) process: u32,
     /// The position of its request among the exchanges.
     pub(crate) exchange: Option<usize>,
     pub(crate) time: Instant,
 }
 
 #[derive(Debug)]
-pub(crate) struct Board {
+pub(crate) struct TrialLog {
     journal: Arc<Journal>,
     pub(crate) trial: Trial,
     pub(crate) progress: Progress,
@@ -44,19 +58,27 @@ pub(crate) struct Board {
     pub(crate) fetched: u64,
     /// How many calls each service has got, and how many writes to files were seen.
     pub(crate) steps: BTreeMap<Api, u64>,
-    pub(crate) armed: Option<(Action, Moment)>,
+    /// The services that were called before there was input, and whether each speaks HTTP.
+    pub(crate) early_calls: BTreeMap<Api, bool>,
+    /// The process whose commit was accepted last.
+    pub(crate) committer: Option<u32>,
+    /// Which requests keep failing for every process, and how.
+    pub(crate) failing: Option<(Api, Failure)>,
+    /// The processes that have sent such a request.
+    pub(crate) refused: BTreeSet<u32>,
+    pub(crate) armed: Option<Trigger>,
     pub(crate) hit: Option<Hit>,
     /// Why the history has ended.
-    pub(crate) failure: Option<RecorderError>,
+    pub(crate) error: Option<RecorderError>,
     /// The invocations of requests in flight, by their exchanges. Each has a process of the history to itself.
     open: BTreeMap<usize, Draft>,
     idle: BTreeMap<u32, Vec<Process>>,
 }
 
-impl Board {
-    pub(crate) fn new(journal: &Arc<Journal>, inputs: &[String]) -> Board {
+impl TrialLog {
+    pub(crate) fn new(journal: &Arc<Journal>, inputs: &[String]) -> TrialLog {
         let number = journal.trials.fetch_add(1, Ordering::Relaxed) + 1;
-        Board {
+        TrialLog {
             journal: Arc::clone(journal),
             trial: Trial { number, ..Trial::default() },
             progress: Progress::new(inputs),
@@ -65,9 +87,13 @@ impl Board {
             last_commit: None,
             fetched: 0,
             steps: BTreeMap::new(),
+            early_calls: BTreeMap::new(),
+            committer: None,
+            failing: None,
+            refused: BTreeSet::new(),
             armed: None,
             hit: None,
-            failure: None,
+            error: None,
             open: BTreeMap::new(),
             idle: BTreeMap::new(),
         }
@@ -75,7 +101,7 @@ impl Board {
 
     fn record(&mut self, draft: Draft) -> (u64, i64) {
         self.journal.recorder.record(draft).unwrap_or_else(|error| {
-            self.failure = Some(error);
+            self.error = Some(error);
             (0, 0)
         })
     }
@@ -101,13 +127,40 @@ impl Board {
         made
     }
 
-    pub(crate) fn reach(&mut self, action: Action, life: u32, exchange: Option<usize>) {
+    /// Takes note that a process has reached a crash point, and begins its failure.
+    pub(crate) fn reach(&mut self, trigger: Trigger, process: u32, exchange: Option<usize>) {
         self.note(Entry::Reached {});
-        self.hit = Some(Hit { action, life, exchange, time: Instant::now() });
+        if let Some(failure) = trigger.failure {
+            let strike = match failure {
+                Failure::Refuse => Strike::Refuse,
+                Failure::Cut => Strike::Cut,
+                Failure::Fail => Strike::Fail,
+                Failure::Outage | Failure::Status(_) => Strike::Outage,
+                Failure::Down => Strike::Down,
+            };
+            self.note(Entry::Struck { process, strike });
+            self.failing = failure.lasts().then(|| (trigger.moment.api.clone(), failure));
+        }
+        self.hit = Some(Hit { trigger, process, exchange, time: Instant::now() });
+    }
+
+    pub(crate) fn is_kafka_down(&self) -> bool {
+        matches!(&self.failing, Some((api, Failure::Down)) if !matches!(api, Api::Call(_)))
     }
 
     pub(crate) fn is_committed(&self, input: &Input) -> bool {
         self.committed.get(&input.partition).is_some_and(|offset| *offset > input.offset)
+    }
+
+    /// Whether an offset is committed that the input has not reached. The marker of an aborted transaction is never its last entry.
+    pub(crate) fn is_committed_beyond_end(&self) -> bool {
+        let all = self.trial.inputs.iter().chain(&self.trial.others);
+        let mut ends = Offsets::new();
+        for input in all {
+            let end = ends.entry(input.partition.clone()).or_default();
+            *end = (*end).max(input.offset + 1);
+        }
+        ends.iter().any(|(key, end)| self.committed.get(key).is_some_and(|offset| offset > end))
     }
 
     /// Waits for no moment any longer. Returns the hit if it has come.
@@ -117,17 +170,17 @@ impl Board {
     }
 
     /// Records a request, and returns its position among the exchanges.
-    pub(crate) fn request(&mut self, life: u32, request: Request) -> usize {
+    pub(crate) fn request(&mut self, process: u32, request: Request) -> usize {
         let fresh = || Process::Client(self.journal.processes.fetch_add(1, Ordering::Relaxed));
-        let process = self.idle.get_mut(&life).and_then(Vec::pop).unwrap_or_else(fresh);
+        let client = self.idle.get_mut(&process).and_then(Vec::pop).unwrap_or_else(fresh);
         let draft = row(
-            (process, Kind::Invoke),
-            json!({"trial": self.trial.number, "life": life}),
+            (client, Kind::Invoke),
+            json!({"trial": self.trial.number, "life": process}),
             &request,
         );
         let at = self.record(draft.clone());
         let position = self.trial.exchanges.len();
-        self.trial.exchanges.push(Exchange { at, life, request, answer: None });
+        self.trial.exchanges.push(Exchange { at, process, request, answer: None });
         self.open.insert(position, draft);
         position
     }
@@ -142,10 +195,11 @@ impl Board {
         });
         let exchange = &mut self.trial.exchanges[position];
         exchange.answer = Some((at, error.is_none()));
-        self.idle.entry(exchange.life).or_default().push(invoked.process);
+        self.idle.entry(exchange.process).or_default().push(invoked.process);
         for (key, offset) in exchange.commits().filter(|_| error.is_none()).into_iter().flatten() {
             let highest = self.committed.entry(key.clone()).or_default();
             *highest = (*highest).max(*offset);
+            self.committer = Some(exchange.process);
         }
     }
 }

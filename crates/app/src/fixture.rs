@@ -1,14 +1,13 @@
 //! What one trial consists of: a broker, the application's processes behind their proxies, the feed and the reader of effects.
 
-use crate::board::Board;
-use crate::diagnosis::{self, Trouble, harness};
+use crate::context::Context;
 use crate::feeder::Feeder;
-use crate::lives::{self, Life};
+use crate::log::TrialLog;
 use crate::plan::pairs;
+use crate::process::{Addresses, Process};
 use crate::reader::Reader;
 use crate::shell::Places;
-use crate::sweep::Context;
-use crate::watch::Gate;
+use crate::trouble::{self, Trouble, harness};
 use parking_lot::Mutex;
 use perjury_cluster::probe::{Connection, NewTopic, Security};
 use perjury_cluster::{Cluster, LogCapture, NodeId};
@@ -20,7 +19,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-const TICK: Duration = Duration::from_millis(20);
 /// In how many waves the records before the last ones come, so that the application commits between them.
 pub(crate) const WAVES: usize = 4;
 /// The time between two waves.
@@ -28,22 +26,26 @@ const WAVE: Duration = Duration::from_millis(120);
 /// How long a request of Perjury's own may take.
 const REQUEST: Duration = Duration::from_secs(30);
 const RESET: Duration = Duration::from_secs(120);
-/// More effects than this for each record are an endless loop.
-const EFFECTS_MAX: usize = 1000;
-/// So are results that keep coming for this long after the last progress.
-const LOOPING: Duration = Duration::from_secs(30);
 
 pub(crate) fn deadline() -> Instant {
     Instant::now() + REQUEST
 }
 
-pub(crate) struct Stage<'a> {
+/// The runs of an application that ends when it has nothing to do.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Job {
+    /// When the last one began that has ended with 0.
+    pub(crate) last_run: Option<Instant>,
+    pub(crate) longest_run: Duration,
+}
+
+pub(crate) struct Fixture<'a> {
     pub(crate) cx: &'a Context<'a>,
-    pub(crate) board: Arc<Mutex<Board>>,
+    pub(crate) log: Arc<Mutex<TrialLog>>,
     pub(crate) broker: Connection,
     pub(crate) output: LogCapture,
     pub(crate) reader: Reader<'a>,
-    pub(crate) lives: Vec<Life>,
+    pub(crate) processes: Vec<Process>,
     /// The transactional ids that a successor uses again, so that it fences its predecessor by itself.
     pub(crate) reused_ids: BTreeSet<String>,
     /// How long the application may idle.
@@ -63,28 +65,34 @@ pub(crate) struct Stage<'a> {
     pub(crate) end: End,
     pub(crate) node: NodeId,
     pub(crate) places: Places,
-    /// How many processes were started, and how many have ended since the last progress.
-    pub(crate) born: u32,
-    pub(crate) exits: u32,
+    /// Those of each instance.
+    pub(crate) addresses: Vec<Addresses>,
+    pub(crate) job: Option<Job>,
+    /// How many processes were started.
+    pub(crate) started: u32,
+    /// How much of the processor those have used that are gone.
+    pub(crate) processor_time: Duration,
+    /// How many have failed since the last progress, and when the first of them did.
+    pub(crate) crashes: Option<(u32, Instant)>,
     /// When something last happened.
-    pub(crate) stirred: Instant,
-    next_wave: Instant,
+    pub(crate) last_activity: Instant,
+    pub(crate) next_wave: Instant,
     /// The version of the results at the last look.
     results: usize,
     /// How far the application was in its input then, and how many records had effects.
     progress: (u64, usize),
     /// When it last got further, or was started, and how many effects there were.
-    advanced: (Instant, usize),
+    pub(crate) advanced: (Instant, usize),
 }
 
-impl<'a> Stage<'a> {
+impl<'a> Fixture<'a> {
     /// Creates the topics, clears the application's state, and looks at the effects that are there already.
     pub(crate) async fn set(
         cx: &'a Context<'a>,
         cluster: &Cluster,
         dir: &Path,
-        board: &Arc<Mutex<Board>>,
-    ) -> Result<Stage<'a>, Trouble> {
+        log: &Arc<Mutex<TrialLog>>,
+    ) -> Result<Fixture<'a>, Trouble> {
         let (driver, plan) = (cluster.driver(), cx.plan);
         for name in plan.topics() {
             let partitions = plan.partitions().cast_signed();
@@ -104,62 +112,101 @@ impl<'a> Stage<'a> {
         };
         std::fs::create_dir(&places.dir).map_err(harness)?;
         if let Some(reset) = &plan.reset {
-            places.output(plan, reset, RESET).await.map_err(|why| diagnosis::reset_failed(&why))?;
+            places.output(plan, reset, RESET).await.map_err(|why| trouble::reset_failed(&why))?;
         }
         let node =
             driver.nodes().first().copied().ok_or_else(|| harness("the cluster has no node"))?;
-        let logs = cx.logs.join(format!("trial-{}", board.lock().trial.number));
-        Ok(Stage {
+        let logs = cx.logs.join(format!("trial-{}", log.lock().trial.number));
+        let addresses = (0..plan.instances()).map(|_| Addresses::reserve(plan));
+        Ok(Fixture {
             cx,
-            board: Arc::clone(board),
+            log: Arc::clone(log),
             broker: Security::default()
                 .connect(&places.bootstrap, deadline())
                 .await
                 .map_err(harness)?,
             output: LogCapture::new(node, logs, driver.events().clone()).masking_environment(),
-            feeder: Feeder::start(plan, &cx.feed, &places, board).await.map_err(harness)?,
+            feeder: Feeder::start(plan, &cx.feed, &places, log).await.map_err(harness)?,
             reader: Reader::start(cx, places.clone()).await.map_err(harness)?,
-            lives: Vec::new(),
+            processes: Vec::new(),
             reused_ids: BTreeSet::new(),
-            patience: cx.patience(),
+            patience: cx.patience.get(),
             fed: 0,
-            shortcuts: board.lock().trial.shortcuts,
+            shortcuts: log.lock().trial.shortcuts,
             wave: Some(cx.feed.wave_size(WAVES)),
             has_result: false,
             end: End::default(),
             longest_gap: Duration::ZERO,
             node,
             places,
-            born: 0,
+            addresses: addresses.collect::<Result<_, _>>().map_err(harness)?,
+            job: None,
+            started: 0,
+            processor_time: Duration::ZERO,
             next_wave: Instant::now(),
-            stirred: Instant::now(),
+            last_activity: Instant::now(),
             results: 0,
             progress: (0, 0),
             advanced: (Instant::now(), 0),
-            exits: 0,
+            crashes: None,
         })
     }
 
     pub(crate) fn note(&self, entry: Entry) {
-        self.board.lock().note(entry);
+        self.log.lock().note(entry);
     }
 
-    /// For how long nothing has happened.
+    /// For how long nothing has happened. That says nothing of a job until a whole run has changed nothing, or is overdue.
     pub(crate) fn quiet(&self) -> Duration {
-        self.stirred.elapsed()
+        let quiet = self.last_activity.elapsed();
+        let is_due = |job: Job| {
+            job.last_run.is_some_and(|began| began < self.last_activity)
+                && quiet < self.patience + 2 * job.longest_run
+        };
+        if self.job.is_some_and(is_due) { Duration::ZERO } else { quiet }
     }
 
-    pub(crate) fn stir(&mut self) {
-        self.stirred = Instant::now();
-        self.advanced = (self.stirred, self.reader.len());
+    /// Whether the application reads topics.
+    pub(crate) fn reads(&self) -> bool {
+        !self.cx.partitions.is_empty()
+    }
+
+    pub(crate) fn process(&mut self, number: u32) -> Option<&mut Process> {
+        self.processes.iter_mut().find(|one| one.number() == number)
+    }
+
+    pub(crate) fn is_gone(&self, number: u32) -> bool {
+        self.processes.iter().all(|one| one.number() != number || one.has_ended())
+    }
+
+    /// The partitions of the input that no process has asked for.
+    pub(crate) fn unread(&self) -> Vec<&String> {
+        let is_read = |key: &String| self.processes.iter().any(|one| one.reads(key));
+        self.cx.partitions.iter().filter(|key| !is_read(key)).collect()
+    }
+
+    fn has_job_run(&self) -> bool {
+        self.job.is_some_and(|job| job.last_run.is_some())
+    }
+
+    /// Whether every process has its assignment, and every partition a position. Only then does `auto.offset.reset=latest` miss nothing.
+    pub(crate) fn is_ready(&self) -> bool {
+        self.has_job_run()
+            || self.unread().is_empty()
+                && self.processes.iter().all(|one| one.has_begun(self.reads()))
+    }
+
+    pub(crate) fn note_activity(&mut self) {
+        self.last_activity = Instant::now();
+        self.advanced = (self.last_activity, self.reader.len());
     }
 
     /// Feeds the records up to `end`, evenly within a time.
     pub(crate) fn feed_within(&mut self, end: usize, time: Range<Instant>) {
-        self.board.lock().first_fed.get_or_insert(time.start);
+        self.log.lock().first_fed.get_or_insert(time.start);
         self.next_wave = time.end + WAVE;
         self.feeder.order(end, time);
-        self.stir();
+        self.note_activity();
     }
 
     /// Feeds so many records at once, but none of the last ones.
@@ -169,13 +216,13 @@ impl<'a> Stage<'a> {
     }
 
     pub(crate) fn is_committed(&self) -> bool {
-        let board = self.board.lock();
+        let log = self.log.lock();
         self.cx.partitions.is_empty()
-            || board.trial.inputs.iter().all(|input| board.is_committed(input))
+            || log.trial.inputs.iter().all(|input| log.is_committed(input))
     }
 
     pub(crate) fn is_hit(&self) -> bool {
-        self.board.lock().hit.is_some()
+        self.log.lock().hit.is_some()
     }
 
     /// Takes note of how long Perjury was kept waiting while it aimed the fault, if that is too long for the trial to count.
@@ -186,7 +233,7 @@ impl<'a> Stage<'a> {
 
     /// How the trial would end now.
     pub(crate) fn ending(&self) -> End {
-        let committed = self.board.lock().committed.clone();
+        let committed = self.log.lock().committed.clone();
         End {
             effects: self.reader.effects(),
             state: self.reader.texts.checksums(),
@@ -195,63 +242,16 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Lets a moment pass, and does what goes on throughout a trial.
-    pub(crate) async fn tick(&mut self) -> Result<(), Trouble> {
-        tokio::time::sleep((self.quiet() / 20).clamp(TICK, 20 * TICK)).await;
-        self.cx.go_on(&self.board.lock())?;
-        diagnosis::of_connections(self).map_or(Ok(()), Err)?;
-        self.restart_ended().await?;
-        let may_feed = (self.fed > 0 || self.is_ready())
-            && self.fed == self.feeder.ordered
-            && self.fed < self.cx.feed.main;
-        if let Some(size) = self.wave.filter(|_| may_feed && Instant::now() >= self.next_wave) {
-            self.feed(size);
-        }
-        // A stopped process may hold the lock that a command would wait for.
-        if self.lives.iter().all(|life| *life.watch.gate.borrow() != Gate::Closed) {
-            self.reader.read(false).await;
-        }
-        self.look();
-        if self.is_looping() {
-            return Err(diagnosis::endless(self));
-        }
-        diagnosis::of_start(self).map_or(Ok(()), Err)
-    }
-
-    /// Ticks until the condition holds, or nothing has happened for `limit`. Returns whether it holds.
-    pub(crate) async fn until(
-        &mut self,
-        limit: Duration,
-        holds: impl Fn(&Self) -> bool,
-    ) -> Result<bool, Trouble> {
-        while !holds(self) {
-            if self.quiet() >= limit {
-                return Ok(false);
-            }
-            self.tick().await?;
-        }
-        Ok(true)
-    }
-
-    /// Ticks until the condition holds, for `limit` at most.
-    pub(crate) async fn within(
-        &mut self,
-        limit: Duration,
-        holds: impl Fn(&Self) -> bool,
-    ) -> Result<(), Trouble> {
-        let began = Instant::now();
-        self.until(Duration::MAX, |stage| holds(stage) || began.elapsed() >= limit).await.map(drop)
-    }
-
-    fn look(&mut self) {
+    /// Takes note of what the application has done since the last look.
+    pub(crate) fn look(&mut self) {
         let (results, fed) = (self.reader.version(), self.feeder.status().fed);
-        let mut progress = (self.board.lock().progress.of_input(), self.progress.1);
+        let mut progress = (self.log.lock().progress.of_input(), self.progress.1);
         if results != self.results {
             if self.has_result {
                 self.longest_gap = self.longest_gap.max(self.quiet());
             }
             self.has_result = self.feeder.ordered > 0;
-            (self.results, self.stirred, self.exits) = (results, Instant::now(), 0);
+            (self.results, self.last_activity) = (results, Instant::now());
             progress.1 = self
                 .reader
                 .effects()
@@ -260,27 +260,21 @@ impl<'a> Stage<'a> {
                 .sum();
         }
         if (progress, fed) != (self.progress, self.fed) {
-            (self.progress, self.fed, self.exits) = (progress, fed, 0);
-            self.stir();
+            (self.progress, self.fed, self.crashes) = (progress, fed, None);
+            self.note_activity();
         }
-        if self.lives.iter_mut().any(Life::is_starting) {
-            self.stir();
+        // The runs of a job are looked at too, for what they cost.
+        let (reads, is_job) = (self.reads(), self.has_job_run());
+        let mut starting = self.processes.iter_mut().filter(|one| is_job || !one.is_working(reads));
+        if starting.any(Process::is_busy) && !is_job {
+            self.note_activity();
         }
-    }
-
-    /// Whether results keep coming although the application gets no further. One that reads its input again repeats each effect only once.
-    fn is_looping(&self) -> bool {
-        let (effects, (since, before)) = (self.reader.len(), self.advanced);
-        let is_plain = effects > 2 * before || self.is_committed();
-        let limit = LOOPING.max(self.patience) * if is_plain { 1 } else { 10 };
-        effects > EFFECTS_MAX * self.feeder.ordered.max(1)
-            || self.stirred > since + limit && self.longest_gap < limit / 3
     }
 
     /// Ends the application and Perjury's own clients.
     pub(crate) async fn clear(self) {
-        for life in self.lives {
-            lives::end(life).await;
+        for process in self.processes {
+            process.end().await;
         }
         self.reader.close().await;
         self.feeder.close().await;

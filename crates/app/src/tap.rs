@@ -1,17 +1,18 @@
 //! The tap of one process of the application. It acts in the moment in which a request arrives, before that moves on.
 
-use crate::board::Board;
+use crate::log::{TrialLog, Trigger};
 use async_trait::async_trait;
 use kafka_protocol::ResponseError;
 use parking_lot::Mutex;
 use perjury_cluster::proxy::{Fate, Passage, Tap};
 use perjury_cluster::{ProcessSignal, Program};
-use perjury_effects::{Action, Entry, Strike};
+use perjury_effects::{Action, Entry, Failure, Strike};
 use perjury_history::wire::{Api, Moment, Request};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{Discriminant, discriminant};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// A process that retries without a pause would fill the disk with its rows.
 const FAILURES_RECORDED: usize = 2000;
@@ -34,6 +35,8 @@ pub(crate) struct Seen {
     pub(crate) syncs: u32,
     /// The topic-partitions that it has fetched.
     pub(crate) fetched: BTreeSet<String>,
+    /// Those whose offsets it has asked for, and when it first did.
+    pub(crate) listed: BTreeMap<String, Instant>,
     /// Those that it has fetched since its last assignment.
     resumed: BTreeSet<String>,
     /// A service that its proxy could not connect to, and why.
@@ -45,36 +48,35 @@ pub(crate) struct Seen {
 pub(crate) struct Decision {
     /// Its position among the exchanges, if it is recorded.
     pub(crate) exchange: Option<usize>,
-    pub(crate) action: Option<Action>,
+    pub(crate) failure: Option<Failure>,
+    /// Whether the process is killed once the request has arrived.
+    pub(crate) is_last: bool,
 }
 
 #[derive(Debug)]
-pub(crate) struct Watch {
-    pub(crate) life: u32,
-    board: Arc<Mutex<Board>>,
+pub(crate) struct ProcessTap {
+    pub(crate) process: u32,
+    log: Arc<Mutex<TrialLog>>,
     pub(crate) program: OnceLock<Program>,
     pub(crate) gate: watch::Sender<Gate>,
     pub(crate) seen: Mutex<Seen>,
-    /// Which of its requests keep failing, and how.
-    pub(crate) failing: Mutex<Option<(Api, Action)>>,
     /// The oldest and the newest version of each API that the broker serves.
     versions: BTreeMap<i16, (i16, i16)>,
 }
 
-impl Watch {
+impl ProcessTap {
     pub(crate) fn new(
-        life: u32,
-        board: &Arc<Mutex<Board>>,
+        process: u32,
+        log: &Arc<Mutex<TrialLog>>,
         versions: BTreeMap<i16, (i16, i16)>,
-    ) -> Watch {
-        let (board, gate) = (Arc::clone(board), watch::Sender::new(Gate::Open));
-        Watch {
-            life,
-            board,
+    ) -> ProcessTap {
+        let (log, gate) = (Arc::clone(log), watch::Sender::new(Gate::Open));
+        ProcessTap {
+            process,
+            log,
             program: OnceLock::new(),
             gate,
             seen: Mutex::default(),
-            failing: Mutex::default(),
             versions,
         }
     }
@@ -105,6 +107,12 @@ impl Watch {
                 seen.fetched.extend(offsets.keys().cloned());
                 offsets.keys().next()?;
             }
+            Request::ListOffsets { partitions } => {
+                for key in partitions.drain(..) {
+                    seen.listed.entry(key).or_insert_with(Instant::now);
+                }
+                return None;
+            }
             Request::Join { member, .. } => seen.joins += u32::from(!member.id.is_empty()),
             Request::Sync { .. } => {
                 seen.syncs += 1;
@@ -117,52 +125,55 @@ impl Watch {
 
     /// Records a request. If it is the crash point, shuts the gate as its action needs.
     fn take(&self, request: Request) -> Decision {
-        let (mut board, life, kind) = (self.board.lock(), self.life, discriminant(&request));
-        let is_call = matches!(request, Request::Call { .. });
-        // Calls are counted from the first record on: how many a start takes varies.
-        if is_call && board.first_fed.is_none() {
-            return Decision::default();
-        }
-        let made = board.count(&request);
-        let failure =
-            self.failing.lock().clone().filter(|(api, _)| made.iter().any(|one| one.api == *api));
-        let news = self
-            .news(request)
-            .filter(|_| failure.is_none() || board.trial.exchanges.len() < FAILURES_RECORDED);
-        let exchange = news.map(|request| board.request(life, request));
-        let is_running = *self.gate.borrow() != Gate::Closed;
-        let reached = board.armed.take_if(|(_, moment)| is_running && moment.is_among(&made));
-        let Some((action, Moment { api, .. })) = reached else {
-            return Decision { exchange, action: failure.map(|(_, action)| action) };
+        let (mut log, process, kind) = (self.log.lock(), self.process, discriminant(&request));
+        let (made, is_early) = match &request {
+            // Calls are counted from the first record on: how many a start takes varies.
+            Request::Call { service, http } if log.first_fed.is_none() => {
+                let api = Api::Call(service.clone());
+                *log.early_calls.entry(api.clone()).or_default() |= http;
+                (vec![Moment { api, at: 0 }], true)
+            }
+            _ => (log.count(&request), false),
         };
-        board.reach(action, life, exchange);
+        let failing =
+            log.failing.as_ref().filter(|(api, _)| made.iter().any(|one| one.api == *api));
+        let failure = failing.map(|(_, failure)| *failure);
+        log.refused.extend(failure.map(|_| process));
+        let is_running = *self.gate.borrow() != Gate::Closed;
+        let reached = log.armed.take_if(|trigger| is_running && trigger.moment.is_among(&made));
+        let is_recorded = match failure {
+            Some(_) => log.trial.exchanges.len() < FAILURES_RECORDED,
+            None => !is_early || reached.is_some(),
+        };
+        let news = self.news(request).filter(|_| is_recorded);
+        let exchange = news.map(|request| log.request(process, request));
+        let Some(trigger) = reached else { return Decision { exchange, failure, is_last: false } };
+        log.reach(trigger.clone(), process, exchange);
+        let Trigger { failure, moment: Moment { api, .. }, action } = trigger;
+        let action = action.filter(|_| failure.is_none());
         let (gate, strike) = match action {
+            // It waits for the trial to close its connections.
+            None if log.is_kafka_down() => (Gate::Holds(kind), None),
+            None | Some(Action::Pause) => (Gate::Open, None),
             // The rest of a call may still have to be sent.
-            Action::KillAfter if is_call => (Gate::Open, None),
-            Action::KillBefore | Action::KillAfter | Action::KillTwice => (Gate::Closed, None),
-            Action::Zombie => (Gate::Closed, Some(Strike::Pause)),
-            Action::Hold => (Gate::Holds(kind), Some(Strike::Hold)),
-            Action::Delay | Action::Rebalance => (Gate::Holds(kind), Some(Strike::Delay)),
+            Some(Action::KillAfter) if matches!(api, Api::Call(_)) => (Gate::Open, None),
+            Some(Action::Kill | Action::KillBefore | Action::KillAfter | Action::KillTwice) => {
+                (Gate::Closed, None)
+            }
+            Some(Action::Zombie) => (Gate::Closed, Some(Strike::Pause)),
+            Some(Action::Hold) => (Gate::Holds(kind), Some(Strike::Hold)),
+            Some(Action::Delay | Action::Rebalance) => (Gate::Holds(kind), Some(Strike::Delay)),
             // A fetch may come between two batches, so the signal waits for the work.
-            Action::Term => (Gate::Open, (api != Api::Fetch).then_some(Strike::Term)),
-            Action::Refuse => (Gate::Open, Some(Strike::Refuse)),
-            Action::Cut => (Gate::Open, Some(Strike::Cut)),
-            Action::Fail => (Gate::Open, Some(Strike::Fail)),
-            Action::Outage => (Gate::Open, Some(Strike::Outage)),
-            Action::Down => (Gate::Open, Some(Strike::Down)),
-            Action::Pause => (Gate::Open, None),
+            Some(Action::Term) => (Gate::Open, (api != Api::Fetch).then_some(Strike::Term)),
         };
         self.gate.send_replace(gate);
         match strike {
             _ if gate == Gate::Closed => self.stop(),
             Some(Strike::Term) => self.signal(ProcessSignal::Terminate),
-            Some(Strike::Fail | Strike::Outage | Strike::Down) => {
-                *self.failing.lock() = Some((api, action))
-            }
             _ => {}
         }
-        strike.inspect(|strike| board.note(Entry::Struck { life, strike: *strike }));
-        Decision { exchange, action: Some(action) }
+        strike.inspect(|strike| log.note(Entry::Struck { process, strike: *strike }));
+        Decision { exchange, failure, is_last: action == Some(Action::KillAfter) }
     }
 
     /// Holds a request until it may move. If its client hangs up meanwhile, the request has failed.
@@ -173,7 +184,7 @@ impl Watch {
     ) -> Decision {
         let kind = discriminant(&request);
         let decision = self.take(request);
-        if decision.action != Some(Action::KillAfter) {
+        if !decision.is_last {
             let passes = |gate: &Gate| *gate != Gate::Closed && *gate != Gate::Holds(kind);
             // The sender is this one's own, so waiting cannot fail.
             let opened = || async { drop(self.gate.subscribe().wait_for(passes).await) };
@@ -192,18 +203,18 @@ impl Watch {
     }
 
     pub(crate) fn answer(&self, exchange: Option<usize>, error: Option<&str>) {
-        exchange.inspect(|position| self.board.lock().answer(*position, error));
+        exchange.inspect(|position| self.log.lock().answer(*position, error));
     }
 }
 
 #[async_trait]
-impl Tap for Watch {
+impl Tap for ProcessTap {
     async fn request(&self, _node: perjury_cluster::NodeId, request: Request) -> Passage {
-        let Decision { exchange, action } = self.decide(request, std::future::pending()).await;
-        let fate = match action {
-            Some(Action::Refuse | Action::Outage) => Fate::Refuse,
-            Some(Action::Fail) => Fate::Fail,
-            Some(Action::Cut) => Fate::Cut,
+        let Decision { exchange, failure, .. } = self.decide(request, std::future::pending()).await;
+        let fate = match failure {
+            Some(Failure::Refuse | Failure::Outage) => Fate::Refuse,
+            Some(Failure::Fail) => Fate::Fail,
+            Some(Failure::Cut) => Fate::Cut,
             _ => Fate::Forward,
         };
         Passage { fate, number: exchange }
