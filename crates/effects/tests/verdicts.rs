@@ -332,3 +332,16 @@ fn a_recorded_loss_has_its_cause_and_is_proved_by_its_effects_alone() {
         );
     }
 }
+
+/// A failed write ends the thread that consumes, and the process lives on. The history is unedited.
+#[test]
+fn a_hang_convicts_only_when_it_has_shown_alone_and_no_liveness_probe_would_end_it() {
+    let (mut header, rows) = recorded(include_str!("deaf.jsonl"));
+    let judged =
+        |header: &Header, rows: &[Event]| summary(&check(&history(header.clone(), rows.to_vec())));
+    assert_eq!(judged(&header, &rows), "no-recovery 1");
+    let repetition = rows.iter().rposition(|row| row.f.as_str() == "trial").unwrap();
+    assert_eq!(judged(&header, &rows[..repetition]), "stall-not-repeated");
+    header.other["application"]["liveness_probe"] = true.into();
+    assert_eq!(judged(&header, &rows), "");
+}

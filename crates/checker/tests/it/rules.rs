@@ -17,7 +17,7 @@ fn is_derived(name: &str) -> bool {
         || matches!(name, "empty-transaction-graph" | "cycle-search-timeout")
         // Those of applications have their histories in `perjury-effects`.
         || name.ends_with("-effect")
-        || name == "wrong-state"
+        || matches!(name, "wrong-state" | "no-recovery")
         // Two sides are two files, which the tests of the program give.
         || matches!(name, "missing-record" | "repeated-record" | "reordered-record" | "aborted-record")
 }

@@ -4,6 +4,7 @@ mod packaged;
 mod podman;
 
 use crate::support::{alone, binary, ended, ended_within, latest, stderr, stdout};
+use perjury_cluster::drivers::kafka::DEFAULT_VERSION;
 use podman::{PATIENCE, Podman, repository, until};
 use serde_json::Value;
 use std::process::{Command, Output, Stdio};
@@ -111,24 +112,28 @@ fn a_compose_files_cluster_survives_a_leader_kill_and_nothing_stays_behind() {
 fn brokers_may_advertise_the_names_of_their_containers_and_a_stopped_copy_may_have_these() {
     let (_turn, podman) = (alone(), Podman::with_kafka());
     let mut text = std::fs::read_to_string(compose()).unwrap();
-    for n in 1..=3 {
+    for (n, name) in [(1, "shop-1"), (2, "kafka-2"), (3, "shop-3")] {
         text = text
-            .replace(&format!("OUTSIDE://127.0.0.1:{n}9092"), &format!("OUTSIDE://shop-{n}:9092"));
+            .replace(&format!("OUTSIDE://127.0.0.1:{n}9092"), &format!("OUTSIDE://{name}:9092"));
         text = text.replace(
             &format!("  kafka-{n}:\n"),
-            &format!("  kafka-{n}:\n    container_name: shop-{n}\n"),
+            &format!("  kafka-{n}:\n    container_name: {name}\n"),
         );
     }
     std::fs::write(podman.path("shop.yaml"), text).unwrap();
-    podman.said(&format!(
-        "create --name shop-2 apache/kafka:{}",
-        perjury_cluster::drivers::kafka::DEFAULT_VERSION
-    ));
+    // Only a Compose that prints its configuration has aliases.
+    let has_aliases =
+        podman.done(Command::new("podman-compose").arg("--help")).contains(",config,");
+    let stopped = &["kafka-2", "shop-3"][..=usize::from(has_aliases)];
+    for name in stopped {
+        podman.said(&format!("create --name {name} apache/kafka:{DEFAULT_VERSION}"));
+    }
     let args = format!("run --compose shop.yaml {LOAD} --time-limit 22s");
     let report = report(&mut command(&podman, &args, &["kill leader at 3s for 14s"]));
+    let headline = report["headline"].as_str().unwrap();
+    assert!(["1 leader kill", "RF 3"].iter().all(|part| headline.contains(part)));
     assert_eq!(report["verdict"], "valid");
-    assert_eq!(report["coverage"]["leader_kills"], 1);
-    assert_eq!(podman.all(), ["shop-2"]);
+    assert_eq!(podman.all(), stopped);
 }
 
 #[test]

@@ -47,7 +47,8 @@ pub(super) async fn up(
         let (path, renaming) = (file.to_string_lossy(), context.run_dir.join("compose-names.json"));
         let renaming = renaming.to_string_lossy();
         let mut more = vec!["--project-name", project, "--file", &path];
-        if let Some(services) = renamed(engine, command(engine, words).args(&more), project).await {
+        let services = renamed(engine, command(engine, words).args(&more), file, project).await?;
+        if !services.is_empty() {
             let text = json!({ "services": services }).to_string();
             std::fs::write(&*renaming, text).map_err(|error| format!("{renaming}: {error}"))?;
             more.extend(["--file", &renaming]);
@@ -78,14 +79,20 @@ fn command(engine: &Engine, words: &[&str]) -> Command {
 async fn renamed(
     engine: &Engine,
     compose: &mut Command,
+    file: &Path,
     project: &str,
-) -> Option<Map<String, Value>> {
-    // It may print secrets, so it is not captured. If it fails, `up` says why.
-    let printed = compose.arg("config").kill_on_drop(true).output();
-    let printed = tokio::time::timeout(LIMIT, printed).await.ok()?.ok()?;
-    let all: Value = serde_yaml_ng::from_slice(&printed.stdout).ok()?;
+) -> Result<Map<String, Value>, String> {
+    // It may print secrets, so it is not captured.
+    let printed =
+        tokio::time::timeout(LIMIT, compose.arg("config").kill_on_drop(true).output()).await;
+    let printed = printed.ok().and_then(Result::ok).filter(|output| output.status.success());
+    // podman-compose 1.0.3 has neither that command nor aliases. If the file is wrong, `up` says why.
+    let has_aliases = printed.is_some();
+    let text =
+        printed.map_or_else(|| std::fs::read(file).unwrap_or_default(), |output| output.stdout);
+    let all: Value = serde_yaml_ng::from_slice(&text).unwrap_or_default();
     let mut services = Map::new();
-    for (service, settings) in all["services"].as_object()? {
+    for (service, settings) in all["services"].as_object().into_iter().flatten() {
         let Some(name) = settings["container_name"].as_str() else { continue };
         if engine.api.inspect_container(name, None).await.is_err() {
             continue;
@@ -94,6 +101,12 @@ async fn renamed(
         let networks: Vec<&str> = match &settings["networks"] {
             // A service is known by its own name anyway.
             _ if name == service => Vec::new(),
+            _ if !has_aliases => {
+                return Err(format!(
+                    "there is a container {name} already, and this Compose cannot give the service {service} that name as an alias: \
+                     remove the container, or upgrade Compose"
+                ));
+            }
             Value::Object(all) => all.keys().map(String::as_str).collect(),
             Value::Array(all) => all.iter().filter_map(Value::as_str).collect(),
             _ => vec!["default"],
@@ -103,7 +116,7 @@ async fn renamed(
         }
         services.insert(service.clone(), own);
     }
-    (!services.is_empty()).then_some(services)
+    Ok(services)
 }
 
 async fn is_empty(engine: &Engine, project: &str) -> bool {
