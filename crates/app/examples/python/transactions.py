@@ -7,7 +7,9 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 mode: str = sys.argv[1]  # inside or outside
 servers: str = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
-producer = Producer({"bootstrap.servers": servers, "transactional.id": f"billing-{os.environ['PERJURY_INSTANCE']}"})
+name: str = f"billing-{os.environ['PERJURY_INSTANCE']}"
+# With the default strategy, a transaction of librdkafka 2.16 hangs once the connection to its only broker was lost.
+producer = Producer({"bootstrap.servers": servers, "transactional.id": name, "metadata.recovery.strategy": "none"})
 producer.init_transactions()
 consumer = Consumer(
     {"bootstrap.servers": servers, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
