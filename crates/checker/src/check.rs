@@ -322,13 +322,13 @@ impl Draft {
                 coverage.guarded("share-group", || crate::facts::sharing::account(ctx))
         {
             coverage.notes.insert(0, told);
-            open.into_iter().for_each(|why| coverage.reason("final-read-incomplete", why));
+            open.into_iter().for_each(|why| coverage.reason(names::FINAL_READ_INCOMPLETE, why));
         }
         let hangs = report.violations().any(|(name, _)| name == names::HANGING_TRANSACTION);
         let stalled =
             coverage.guarded("recovery", || recovery::open_question(ctx, hangs)).flatten();
         let unread = coverage.guarded("final-reads", || coverage::whole_reads(ctx)).flatten();
-        unread.into_iter().for_each(|why| coverage.reason("final-read-incomplete", why));
+        unread.into_iter().for_each(|why| coverage.reason(names::FINAL_READ_INCOMPLETE, why));
         stalled.into_iter().for_each(|why| coverage.reason("recovery-not-shown", why));
         let opaque = coverage.guarded("faults", || open::opaque_fault(ctx)).flatten();
         opaque.into_iter().for_each(|why| coverage.reason("unknown-function", why));

@@ -53,6 +53,9 @@ pub(crate) const INVARIANT: &str = "invariant";
 /// The weakest of the standard consistency models.
 pub(crate) const WEAKEST_MODEL: &str = "read-uncommitted";
 
+/// The reason of a verdict for which the final read did not get far enough.
+pub(crate) const FINAL_READ_INCOMPLETE: &str = "final-read-incomplete";
+
 /// The final read of a history that has none.
 pub(crate) const READ_ABSENT: &str = "absent";
 /// A final read that reached its targets.

@@ -9,7 +9,7 @@ use crate::fault::{FaultDomain, FaultKind, FaultSpec};
 use crate::formation::{Formation, FormationError};
 use crate::forming::{just_started, look_at, with_ports};
 use crate::node::NodeId;
-use crate::observer::{Alert, Observer, SharedView, bounded_interval};
+use crate::observer::{Alert, Observer, Polling, SharedView, bounded_interval};
 use crate::probe::{self, ClusterMetadata, KafkaProbe, MetadataProbe, NewTopic, ProbeError};
 use crate::proxy::Tripwire;
 use crate::targets::Target;
@@ -304,7 +304,9 @@ impl Cluster {
     }
 
     fn watch(&self) {
-        let observer = Observer::start(&self.driver, &self.options, &self.view, self.alert.clone());
+        let ClusterOptions { probe, poll_interval: interval, bootstrap, .. } = self.options.clone();
+        let polling = Polling { probe, interval, bootstrap };
+        let observer = Observer::start(&self.driver, polling, &self.view, self.alert.clone());
         *self.observer.lock() = Some(observer);
     }
 

@@ -1,7 +1,6 @@
 //! The background watch: asks every node for its metadata a few times a second and reports changes.
 
 use crate::clock::saturating_ns;
-use crate::cluster::ClusterOptions;
 use crate::driver::Driver;
 use crate::events::{EventBus, Observation};
 use crate::node::NodeId;
@@ -72,19 +71,28 @@ pub(crate) struct Observer {
     tasks: JoinSet<()>,
 }
 
+/// How nodes are asked.
+#[derive(Clone)]
+pub(crate) struct Polling {
+    pub(crate) probe: Arc<dyn MetadataProbe>,
+    pub(crate) interval: Duration,
+    /// Where the brokers are looked for again when none of them answers.
+    pub(crate) bootstrap: Vec<String>,
+}
+
 impl Observer {
     /// Watches all nodes of `driver`, and brokers that join later.
     pub(crate) fn start(
         driver: &Arc<dyn Driver>,
-        options: &ClusterOptions,
+        polling: Polling,
         view: &SharedView,
         alert: Alert,
     ) -> Self {
         let (nodes, may_grow, known) =
             (driver.nodes(), driver.local_nodes().is_none(), view.clone());
-        let finding = find_brokers_again(options.clone(), driver.events().clone(), view.clone());
-        let (driver, probe, view) = (Arc::clone(driver), Arc::clone(&options.probe), view.clone());
-        let interval = options.poll_interval;
+        let finding = find_brokers_again(polling.clone(), driver.events().clone(), view.clone());
+        let (driver, probe, view) = (Arc::clone(driver), polling.probe, view.clone());
+        let interval = polling.interval;
         let watch = move |node: NodeId| {
             let watch = NodeWatch {
                 node,
@@ -123,11 +131,11 @@ impl Observer {
 }
 
 /// While no broker answers, asks for their addresses as a new client would: all of them may have new ones.
-async fn find_brokers_again(options: ClusterOptions, events: EventBus, view: SharedView) {
-    for address in options.bootstrap.iter().cycle() {
+async fn find_brokers_again(polling: Polling, events: EventBus, view: SharedView) {
+    for address in polling.bootstrap.iter().cycle() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         if view.with(|view| view.is_stale(events.clock().now_ns())) {
-            match options.probe.metadata(address).await {
+            match polling.probe.metadata(address).await {
                 Ok(metadata) => view.with(|view| view.expect_brokers(metadata.brokers)),
                 Err(ProbeError::Authentication { .. }) => {
                     tokio::time::sleep(AFTER_REFUSED_LOGIN).await

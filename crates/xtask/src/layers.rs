@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The crates between whose top-level modules no cycle of imports is allowed.
-const WITHOUT_CYCLES: [&str; 4] = ["cluster", "sim", "store", "testbed"];
+const WITHOUT_CYCLES: [&str; 5] = ["app", "cluster", "sim", "store", "testbed"];
 
 /// The folder of the checker's sources.
 pub(crate) const SOURCES: &str = "crates/checker/src";

@@ -328,7 +328,7 @@ fn final_read(around: &FaultTimeline, gate: &mut CoverageCheck) {
                 _ => format!(" Not read to the end: {}.", words::list_some(&behind, 8)),
             };
             gate.reason(
-                "final-read-incomplete",
+                crate::names::FINAL_READ_INCOMPLETE,
                 format!("The final read did not complete: {why}.{keys}"),
             );
         }

@@ -46,7 +46,7 @@ impl SummaryWriter<'_> {
         };
         let last = match report.reason_details.first() {
             Some(reason) if report.verdict == Verdict::Unknown => match &*reason.code {
-                "final-read-incomplete" if fates.undetermined > 0 => Some(format!(
+                names::FINAL_READ_INCOMPLETE if fates.undetermined > 0 => Some(format!(
                     "{} of {all} could not be read back",
                     words::count(fates.undetermined)
                 )),

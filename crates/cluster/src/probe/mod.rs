@@ -22,7 +22,7 @@ pub use offsets::{EndOffset, GroupCommit, MAX_TIMESTAMP, StableOffsets};
 pub use produce::NewRecord;
 pub use security::{Login, Password, Security, Tls, TokenSource};
 pub(crate) use security::{Stream, open_stream};
-pub use types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError};
+pub use types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError, error_name};
 pub use wire::Connection;
 
 use crate::witness::PortState;

@@ -5,6 +5,7 @@
 //! and not answered, no correct broker would call the same batch too large.
 
 use super::rules::{Direction, FrameAction, Scope};
+use crate::probe::error_name;
 use kafka_protocol::ResponseError::{self, *};
 use kafka_protocol::messages::ApiKey;
 
@@ -118,18 +119,6 @@ fn permanent(api: ApiKey) -> Allowed {
         | AddOffsetsToTxn | EndTxn => Allowed { of_request: &[UnknownServerError], ..none },
         _ => none,
     }
-}
-
-/// Kafka's name of an error code, such as `NOT_COORDINATOR`.
-#[must_use]
-pub fn error_name(code: i16) -> String {
-    let Some(error) = ResponseError::try_from_code(code) else { return "NONE".into() };
-    let mut name = String::new();
-    for letter in format!("{error:?}").chars() {
-        name.extend((letter.is_ascii_uppercase() && !name.is_empty()).then_some('_'));
-        name.push(letter.to_ascii_uppercase());
-    }
-    name
 }
 
 fn ways_of(

@@ -27,7 +27,7 @@ mod tripwire;
 pub mod wire;
 
 pub use crate::client_id::ClientId;
-pub use errors::error_name;
+pub use crate::probe::error_name;
 pub(crate) use faults::FrameFaults;
 pub use faults::check_frame_fault;
 pub use frame::api_number;
