@@ -31,6 +31,8 @@ struct Trials<'a> {
     /// How long missing results are waited for until a trial has waited in vain.
     full_wait: Duration,
     ended: Vec<(Trial, Outcome)>,
+    /// How many of them had less time than the application has since turned out to need.
+    hasty: usize,
     has_confirmed: bool,
     has_rehearsed: bool,
     /// Whether the further rehearsal has left nothing to compare with.
@@ -44,6 +46,7 @@ pub(crate) async fn run(cx: &Context<'_>, baseline: &Baseline, points: &[Point],
         planned: points.len(),
         full_wait: cx.wait.get(),
         ended: Vec::new(),
+        hasty: 0,
         has_confirmed: cx.plan.no_confirm,
         has_rehearsed: false,
         is_void: false,
@@ -76,7 +79,8 @@ impl Trials<'_> {
                     troubles < troubles_max && !(cx.plan.fail_fast && self.broken().is_some());
                 match self.stalled().filter(|_| goes_on) {
                     Some(point) if running.is_empty() => {
-                        self.repeat_alone(&point).await;
+                        let again = self.repeat_alone(&point).await;
+                        waiting = again.into_iter().chain(waiting).collect();
                         continue;
                     }
                     Some(_) => break,
@@ -99,13 +103,14 @@ impl Trials<'_> {
     /// A point at which the application stopped working, until one has shown that alone too.
     fn stalled(&self) -> Option<Point> {
         let alone = || self.ended.iter().filter(|(trial, _)| trial.is_alone);
-        let (trial, _) = self.ended.iter().find(|(trial, outcome)| {
+        let (trial, _) = self.ended[self.hasty..].iter().find(|(trial, outcome)| {
             outcome.has_stall && alone().all(|(other, _)| other.point != trial.point)
         })?;
         trial.point.clone().filter(|_| alone().all(|(_, outcome)| !outcome.is_stalled))
     }
 
-    async fn repeat_alone(&mut self, point: &Point) {
+    /// An application that was only slow keeps the longer time. Returns the other points that lacked it.
+    async fn repeat_alone(&mut self, point: &Point) -> Vec<Point> {
         let (cx, usual) = (self.cx, self.cx.patience.get());
         let long = cx.plan.patience().unwrap_or(LONG_PATIENCE);
         cx.host.print(&format!(
@@ -114,10 +119,13 @@ impl Trials<'_> {
         ));
         cx.patience.set(long);
         self.take(script::test(cx, self.baseline, point, Purpose::RepeatAlone).await);
-        // One that was only slow keeps its time.
-        if self.ended.iter().any(|(_, outcome)| outcome.is_stalled) {
+        if long == usual || self.ended.iter().any(|(_, outcome)| outcome.is_stalled) {
             cx.patience.set(usual);
+            return Vec::new();
         }
+        self.hasty = self.ended.len();
+        let stalled = self.ended.iter().filter(|(_, outcome)| outcome.has_stall);
+        stalled.filter_map(|(trial, _)| trial.point.clone()).filter(|one| one != point).collect()
     }
 
     /// The points that the verdict still depends on, if their last trial makes another one worth its time.

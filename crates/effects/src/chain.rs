@@ -40,7 +40,7 @@ pub(crate) fn tell(case: &Case<'_>, end: &str, logs: Vec<Excerpt>) -> (Vec<Link>
         step: Step::Read,
         label: end.to_owned(),
         text: match case.outcome.is_stalled {
-            true => format!("The application stopped working: {end}."),
+            true => format!("The application had not gone back to work by itself: {end}."),
             false => format!("The application worked on and came to rest: {end}."),
         },
         arrived: None,
