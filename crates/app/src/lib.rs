@@ -5,7 +5,7 @@
 //! ```text
 //!  sweep       rehearses twice, enumerates the crash points (points), and runs a trial for each
 //!  trials      their order: the waits, confirmations and repetitions before a conviction
-//!  script      one trial: until the crash point (pacing, files, stalls), the fault (faults), the last records, the end (recovery)
+//!  script      one trial: until the crash point (pacing, stalls), the fault (faults), the last records, the end (recovery)
 //!  baseline    what the rehearsals showed
 //!  waiting     what goes on while a trial waits: restarts (supervisor), input, and the look for what is wrong (diagnosis)
 //!  fixture     a trial's broker and processes (process), its input (input, feeder) and results (reader, ids)
@@ -22,7 +22,6 @@ mod diagnosis;
 mod downstream;
 mod faults;
 mod feeder;
-mod files;
 mod fixture;
 mod ids;
 mod input;

@@ -1,13 +1,13 @@
 //! Feeds the input so that a fault meets the work.
 
 use crate::baseline::{Baseline, STEPS_MAX};
-use crate::files::WriteTrap;
 use crate::fixture::Fixture;
 use crate::log::Trigger;
 use crate::stalls::Stalls;
 use crate::trouble::{Trouble, harness};
 use perjury_cluster::ProcessSignal;
 use perjury_history::wire::{Api, Moment};
+use perjury_platform::WriteTrap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;

@@ -86,19 +86,27 @@ pub struct AppPlan {
     #[arg(long, value_name = "TOPIC=TEMPLATE", help_heading = INPUT)]
     pub value_of: Vec<String>,
     /// Header of each record, with {id} and {key} as in --key. Repeatable.
+    ///
+    /// If a header or the key has {id}, the value needs none.
     #[arg(long, value_name = "NAME=TEMPLATE", help_heading = INPUT)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub header: Vec<String>,
-    /// Write some records without a value.
+    /// Write every seventh record without a value, except among the last ones.
     #[arg(long, help_heading = INPUT)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tombstones: bool,
     /// Avro, JSON or Protobuf schema of a topic's values: FILE.avsc, FILE.json, FILE.proto or FILE.proto#MESSAGE. Repeatable.
     ///
     /// Values are given as JSON. If the command has {registry}, that is the URL of a schema registry, and values get Confluent's prefix.
+    /// The registry has each schema as TOPIC-value; a JSON Schema is only registered. Effects in Avro or JSON whose schemas the application
+    /// registers need no --schema, and may name theirs in a header. Imports of a .proto are looked for beside it and in the folders above;
+    /// google/protobuf and google/type are built in. For Avro, give a decimal as 12.5 or "12.50"; one that would be rounded is refused. A date
+    /// or a time is a number in the schema's unit, or text as in RFC 3339. A union is its bare value, or names its type.
     #[arg(long, value_name = "TOPIC=FILE", help_heading = INPUT)]
     pub schema: Vec<String>,
     /// Write each id and key to every topic of the input, for an application that joins them.
+    ///
+    /// The topics get it in the order of --input, with one timestamp. For a third of the ids, the last topic's record comes after the fault.
     #[arg(long, help_heading = INPUT)]
     pub joined: bool,
     /// Also write records in transactions that are aborted. They must have no effect.
@@ -106,7 +114,8 @@ pub struct AppPlan {
     pub aborted: bool,
     /// Shell command that hands it the record {id}, in place of --input: for producers and outbox relays.
     ///
-    /// Exit code 0 acknowledges the record. After any other, the command is repeated.
+    /// Exit code 0 acknowledges the record. After any other, the command is repeated, and the record may then have several effects. {key} is
+    /// the number of its key.
     #[arg(long, value_name = "CMD", help_heading = INPUT)]
     #[serde(serialize_with = "Private::optional_in_plan")]
     pub feed: Option<Private>,
@@ -182,6 +191,7 @@ impl AppPlan {
             state: self.state.clone(),
             each: self.each,
             liveness_probe: self.liveness_probe,
+            without_file_writes: perjury_platform::is_portable(),
             program: Vec::new(),
         }
     }

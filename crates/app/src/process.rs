@@ -35,7 +35,8 @@ impl Port {
     fn reserve() -> io::Result<Port> {
         let socket = TcpSocket::new_v4()?;
         socket.set_reuseaddr(true)?;
-        socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;
+        // macOS lets a listener share the port only if their addresses differ.
+        socket.bind((Ipv4Addr::UNSPECIFIED, 0).into())?;
         Ok(Port { number: socket.local_addr()?.port(), reservation: Some(socket) })
     }
 

@@ -34,6 +34,7 @@ pub(crate) async fn rehearse(
         if is_varied {
             fixture.wave = Some(cx.feed.wave_size(2 * WAVES - 1) | 1);
             let traps_writes = cx.application.writes_outside()
+                && !cx.application.without_file_writes
                 && cx.plan.feed.is_none()
                 && cx.plan.instances() == 1;
             if traps_writes || !cx.plan.downstream.is_empty() {

@@ -1,7 +1,7 @@
 //! Diagnoses a failed start: the likely cause and what to change.
 
+use crate::identity::PortOwner;
 use crate::node::NodeId;
-use crate::procfs::PortOwner;
 use perjury_history::note::{Exit, FormationStep};
 use perjury_secrets::Private;
 use serde::{Deserialize, Serialize};
@@ -276,7 +276,7 @@ fn names_port(line: &str, port: u16) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::procfs::ProcessIdentity;
+    use crate::identity::ProcessIdentity;
 
     const FAILED: Exit = Exit { code: Some(1), signal: None, at_ns: 0 };
 

@@ -1,9 +1,10 @@
 //! Preflight checks: problems that would keep a cluster from forming, found before anything is started.
 
 use crate::diagnosis::LikelyCause;
-use crate::procfs::{listening_ports, port_owners};
+use crate::identity::port_owners;
 use nix::sys::statvfs::statvfs;
 use nix::unistd::{AccessFlags, access};
+use perjury_platform::sockets::listening_ports;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
@@ -107,21 +108,10 @@ pub fn port_check() -> impl Fn(u16) -> Option<Finding> {
     }
 }
 
-/// The available memory in bytes (`MemAvailable` of `/proc/meminfo`), capped by the container's limit.
-#[must_use]
-pub fn free_memory() -> Option<u64> {
-    let text = std::fs::read_to_string("/proc/meminfo").ok()?;
-    let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    let free = line.trim().strip_suffix(" kB")?.trim().parse::<u64>().ok()? * 1024;
-    let limit = std::fs::read_to_string("/sys/fs/cgroup/memory.max").ok();
-    let limit = limit.and_then(|limit| limit.trim().parse().ok());
-    Some(limit.map_or(free, |limit| free.min(limit)))
-}
-
 /// Checks that there are at least `least_mib` MiB of memory.
 #[must_use]
 pub fn check_memory(least_mib: u64) -> Option<Finding> {
-    let free_mib = free_memory()? >> 20;
+    let free_mib = perjury_platform::memory::available()? >> 20;
     (free_mib < least_mib).then(|| {
         let text = format!("{free_mib} MiB of memory are left, {least_mib} MiB are needed");
         let cause =

@@ -3,12 +3,14 @@
 use crate::diagnosis::{LikelyCause, PortEvidence, Symptoms, explain_exit};
 use crate::driver::{Driver, DriverError};
 use crate::formation::FormationError;
+use crate::identity::{ProcessIdentity, port_owners};
 use crate::node::NodeId;
 use crate::probe::{ClusterMetadata, MetadataProbe};
 use crate::process::SpawnError;
-use crate::procfs::{Ports, ProcessIdentity, listening_ports, port_owners, ports_of};
 use crate::witness::{PortState, connect_state};
 use perjury_history::note::{Exit, FormationStep, NodeProgress};
+use perjury_platform::sockets::{listening_ports, ports_of};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How many log lines a failure report has.
@@ -166,7 +168,7 @@ fn port_evidence(driver: &dyn Driver, node: NodeId) -> Vec<PortEvidence> {
 }
 
 /// How many other nodes have a port that the process is connected to.
-fn peers_connected(driver: &dyn Driver, node: NodeId, Ports { connected, .. }: &Ports) -> usize {
+fn peers_connected(driver: &dyn Driver, node: NodeId, connected: &BTreeSet<u16>) -> usize {
     let others = driver.nodes().into_iter().filter(|other| *other != node);
     others.filter(|other| driver.ports(*other).iter().any(|port| connected.contains(port))).count()
 }
@@ -177,7 +179,8 @@ pub(crate) fn with_ports(driver: &dyn Driver, mut nodes: Vec<NodeProgress>) -> V
         let node = NodeId(progress.node);
         if let Some(process) = driver.process_of(node).filter(|_| driver.exit_of(node).is_none()) {
             let ports = ports_of(process.pid);
-            progress.peers = Some(peers_connected(driver, node, &ports));
+            progress.peers =
+                ports.connected.map(|connected| peers_connected(driver, node, &connected));
             progress.listening = ports.listening.into_iter().collect();
         }
     }

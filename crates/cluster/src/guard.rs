@@ -10,8 +10,8 @@
 //! The guard prints `ready` on its standard output once it listens.
 
 use crate::error::about;
+use crate::identity::ProcessIdentity;
 use crate::process::without_forks;
-use crate::procfs::ProcessIdentity;
 use crate::signal::{self, Delivery, ProcessSignal};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! A program that works for a driver, such as Compose or a layout's `logs`: no node, but no more allowed to stay behind than one.
 
+use crate::identity::ProcessIdentity;
 use crate::process::without_forks;
-use crate::procfs::ProcessIdentity;
 use crate::signal::{self, ProcessSignal};
 use crate::undo::{UndoAction, UndoJournal};
 use std::io;
@@ -23,8 +23,9 @@ impl Helper {
     pub(crate) fn start(command: &mut Command, journal: &Arc<UndoJournal>) -> io::Result<Helper> {
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = without_forks(|| command.process_group(0).kill_on_drop(true).spawn())?;
-        let process = child.id().and_then(ProcessIdentity::of);
-        let process = process.ok_or_else(|| io::Error::other("/proc does not show the process"))?;
+        let process = child.id().and_then(ProcessIdentity::of_child);
+        let process =
+            process.ok_or_else(|| io::Error::other("the system does not describe the process"))?;
         let seq = journal.record(UndoAction::Started { process }, None)?;
         Ok(Helper { child, process, journal: Arc::clone(journal), seq })
     }

@@ -4,7 +4,7 @@
 //! another store, a doctor or a privilege check left behind. Only this user can read the folder, and other users' entries
 //! are not trusted.
 
-use crate::procfs::ProcessIdentity;
+use crate::identity::ProcessIdentity;
 use nix::unistd::geteuid;
 use std::fs::{self, DirBuilder};
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -14,7 +14,7 @@
 //!     ├── process, logs  one child in its own process group, its output, its end
 //!     ├── guard          a process that kills the others when this one is killed
 //!     └── undo           a journal of what has to be taken back after a crash
-//!  procfs, signal, probe   what the kernel says, what is sent to it, what brokers say
+//!  identity, signal, probe what the kernel says, what is sent to it, what brokers say
 //! ```
 //!
 //! Invariants:
@@ -66,10 +66,10 @@ pub mod doctor;
 pub mod drivers;
 pub mod environment;
 pub mod guard;
+pub mod identity;
 pub mod net;
 pub mod privileges;
 pub mod probe;
-pub mod procfs;
 pub mod proxy;
 pub mod stored;
 pub mod undo;
@@ -84,6 +84,7 @@ pub use events::{ClusterNote, EventBus, Observation};
 pub use fault::{FaultDomain, FaultKind, FaultObservation, FaultSettings, FaultSpec};
 pub use formation::{Formation, FormationError};
 pub use guard::GuardCommand;
+pub use identity::ProcessIdentity;
 pub use local::{LocalProcesses, RunContext};
 pub use logs::{LineReader, LogCapture, LogFact, LogRing, log_level, prefixed, without_colour};
 pub use node::NodeId;
@@ -92,7 +93,6 @@ pub use own_topics::INTERNAL_TOPICS;
 pub use placement::{DISK_MIB, KafkaStorage, NodeCapabilities, Placement};
 pub use probe::{ClusterMetadata, KafkaProbe, MetadataProbe};
 pub use process::{ManagedProcess, ProcessSpec, SpawnError};
-pub use procfs::ProcessIdentity;
 pub use program::{Program, Unfinished};
 pub use scratch::Scratch;
 pub use shell::inherited;

@@ -3,9 +3,9 @@
 use crate::clock::saturating_ns;
 use crate::driver::Driver;
 use crate::events::{EventBus, Observation};
+use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
 use crate::probe::{ClusterMetadata, MetadataProbe, ProbeError};
-use crate::procfs::ProcessIdentity;
 use crate::view::ClusterView;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;

@@ -2,10 +2,10 @@
 
 use crate::cluster::Cluster;
 use crate::fault::FaultKind;
+use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
 use crate::own_topics::INTERNAL_TOPICS;
 use crate::probe::{PartitionMetadata, ProbeError};
-use crate::procfs::ProcessIdentity;
 use futures::{StreamExt, TryStreamExt};
 use perjury_history::Maintenance;
 use std::time::Duration;

@@ -9,6 +9,7 @@ use crate::placement::{NodeCapabilities, Placement};
 use crate::scratch::Scratch;
 use crate::tool;
 use nix::unistd::geteuid;
+use perjury_platform::require_linux;
 use std::collections::BTreeSet;
 use std::io;
 
@@ -83,6 +84,7 @@ fn trial() -> Result<Scratch, String> {
 }
 
 fn tried_network() -> Result<Network, String> {
+    require_linux("a network namespace").map_err(|error| error.to_string())?;
     if !geteuid().is_root() {
         return Err("network namespaces need root".to_owned());
     }
@@ -101,6 +103,7 @@ fn tried_network() -> Result<Network, String> {
 }
 
 fn tried_disk() -> Result<(), String> {
+    require_linux("a separate disk for a node").map_err(|error| error.to_string())?;
     if !geteuid().is_root() {
         return Err("a separate disk for a node needs root".to_owned());
     }

@@ -2,8 +2,8 @@
 
 use crate::clock::Clock;
 use crate::events::Observation;
+use crate::identity::ProcessIdentity;
 use crate::logs::{LogCapture, LogStream};
-use crate::procfs::ProcessIdentity;
 use crate::signal::{self, ProcessSignal};
 use parking_lot::Mutex;
 use perjury_history::note::Exit;
@@ -99,8 +99,10 @@ impl Spawned {
         // Spawning returns once the child runs its program.
         let mut child = without_forks(|| command.spawn()).map_err(failed)?;
         // The child is not reaped before it is waited for, so its pid cannot be another's yet.
-        let identity = child.id().and_then(ProcessIdentity::of).ok_or_else(|| {
-            failed(std::io::Error::other("/proc does not show the process that was just started"))
+        let identity = child.id().and_then(ProcessIdentity::of_child).ok_or_else(|| {
+            failed(std::io::Error::other(
+                "the system does not describe the process that was just started",
+            ))
         })?;
         let stdin = child.stdin.take();
         let stdout = child.stdout.take().map(|pipe| (pipe, stdout_file));

@@ -2,9 +2,9 @@
 
 use crate::clock::Clock;
 use crate::guard::Guard;
+use crate::identity::{ProcessIdentity, group_members, with_variable};
 use crate::logs::LogCapture;
 use crate::process::{ManagedProcess, ProcessSpec, SpawnError, Spawned, without_forks};
-use crate::procfs::{ProcessIdentity, group_members, with_variable};
 use crate::signal::{self, ProcessSignal};
 use perjury_history::note::Exit;
 use std::collections::BTreeSet;
@@ -80,11 +80,10 @@ impl Program {
             let (pid, start_ticks) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
             Some(ProcessIdentity { pid, start_ticks })
         };
-        // In a container, the starter's pid names another process than it does here.
-        let namespace = |pid: u32| std::fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
         let mut orphans =
             with_variable(|one| starter(one).is_some_and(|starter| !starter.is_alive()));
-        orphans.retain(|one| namespace(one.pid) == namespace(std::process::id()));
+        // In a container, the starter's pid names another process than it does here.
+        orphans.retain(|one| perjury_platform::processes::shares_pids_with(one.pid));
         orphans.retain(|one| signal::send(*one, ProcessSignal::Kill).is_ok());
         orphans.iter().map(|one| one.pid).collect()
     }
@@ -123,9 +122,7 @@ impl Program {
     /// The processor time that its processes have used.
     #[must_use]
     pub fn processor_time(&self) -> Duration {
-        let ticks = self.processes().into_iter().filter_map(|one| one.stat()).map(|s| s.used_ticks);
-        // `/proc` counts hundredths of a second on every architecture that Linux still supports.
-        Duration::from_millis(ticks.sum::<u64>() * 10)
+        self.processes().into_iter().filter_map(|one| Some(one.stat()?.processor_time)).sum()
     }
 
     fn processes(&self) -> BTreeSet<ProcessIdentity> {
@@ -179,7 +176,7 @@ fn piped(spec: &ProcessSpec, stdin: Stdio) -> io::Result<(Child, Unfinished)> {
         command.current_dir(dir);
     }
     let child = without_forks(|| command.spawn())?;
-    let unfinished = Unfinished(child.id().and_then(ProcessIdentity::of));
+    let unfinished = Unfinished(child.id().and_then(ProcessIdentity::of_child));
     Ok((child, unfinished))
 }
 

@@ -1,8 +1,8 @@
 //! Scratch folders for trials on this machine.
 
 use crate::error::about;
+use crate::identity::ProcessIdentity;
 use crate::journals;
-use crate::procfs::ProcessIdentity;
 use crate::undo::{UndoJournal, UndoLog, pending};
 use crate::undo_action::UndoAction;
 use std::fs::DirBuilder;
@@ -35,8 +35,8 @@ impl Scratch {
         let path = std::env::temp_dir().join(random_name(what));
         let failed = about(path.display().to_string());
         let this = ProcessIdentity::of(std::process::id());
-        let this =
-            this.ok_or_else(|| failed(io::Error::other("/proc does not show this process")))?;
+        let this = this
+            .ok_or_else(|| failed(io::Error::other("the system does not describe this process")))?;
         let place = journals::place(this, number).map_err(&failed)?;
         let journal = Arc::new(UndoJournal::open(&place)?);
         let undo_log = UndoLog::new(Arc::clone(&journal));

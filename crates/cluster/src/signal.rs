@@ -1,7 +1,7 @@
 //! Sending signals to processes that are known by pid *and* start time, never by name.
 
 use crate::error::about;
-use crate::procfs::{ProcessIdentity, group_members};
+use crate::identity::{ProcessIdentity, group_members};
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
@@ -49,7 +49,7 @@ pub enum Delivery {
 /// # Errors
 /// When the kernel refuses, such as for a process of another user.
 pub fn send(process: ProcessIdentity, signal: ProcessSignal) -> io::Result<Delivery> {
-    let Some(stat) = process.stat().filter(|stat| !matches!(stat.state, 'Z' | 'X')) else {
+    let Some(stat) = process.stat().filter(|stat| !stat.has_ended()) else {
         return Ok(Delivery::Gone);
     };
     let failed = about(format!("cannot send {signal:?} to {process}"));

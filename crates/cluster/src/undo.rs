@@ -7,12 +7,13 @@
 //! ends all its processes anyway. All journals are registered in one place on the machine, so the next start finds them.
 
 use crate::error::about;
+use crate::identity::ProcessIdentity;
 use crate::journals;
 use crate::node::NodeId;
-use crate::procfs::{ProcessIdentity, boot_id};
 use crate::signal::{self, Delivery, ProcessSignal};
 pub use crate::undo_action::UndoAction;
 use parking_lot::Mutex;
+use perjury_platform::processes::boot_id;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,7 +143,7 @@ impl UndoJournal {
             file.write_all(b"\n").map_err(&failed)?;
         }
         let by = ProcessIdentity::of(std::process::id())
-            .ok_or_else(|| failed(io::Error::other("/proc does not show this process")))?;
+            .ok_or_else(|| failed(io::Error::other("the system does not describe this process")))?;
         let writer = Mutex::new(Writer { file, next });
         Ok(Self { path: path.to_path_buf(), boot: boot_id(), by, writer })
     }

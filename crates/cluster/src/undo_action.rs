@@ -2,8 +2,9 @@
 
 use crate::engine::ContainerChange;
 use crate::error::about;
-use crate::procfs::ProcessIdentity;
+use crate::identity::ProcessIdentity;
 use crate::tool;
+use perjury_platform::files::mount_points;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -190,19 +191,11 @@ pub(crate) fn namespace_exists(name: &str) -> bool {
 /// Whether something is mounted at `path`.
 #[must_use]
 pub(crate) fn is_mounted(path: &Path) -> bool {
-    mounts().iter().any(|mount| mount == path)
+    mount_points().iter().any(|mount| mount == path)
 }
 
 fn is_mounted_below(path: &Path) -> bool {
-    mounts().iter().any(|mount| mount.starts_with(path))
-}
-
-/// Where something is mounted.
-fn mounts() -> Vec<PathBuf> {
-    let table = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    let places = table.lines().filter_map(|line| line.split(' ').nth(1));
-    // The kernel writes a blank within a path as an octal escape.
-    places.map(|place| place.replace("\\040", " ").replace("\\134", "\\").into()).collect()
+    mount_points().iter().any(|mount| mount.starts_with(path))
 }
 
 /// Unmounts, waiting a little for processes that are just ending; lazily when it stays busy.

@@ -1,14 +1,14 @@
 //! Observations of a fault that are independent of the code that injected it.
 //!
-//! A fault counts only if something independent of its injection shows that it took effect: `/proc` says that the
+//! A fault counts only if something independent of its injection shows that it took effect: the kernel says that the
 //! process is gone, stopped or another one, and its port refuses or does not answer. The other nodes' view of it is
 //! recorded too. [`FaultWitness::judge`] decides from the recorded facts alone, so a reader of a history can decide
 //! again.
 
 pub(crate) use crate::fault::FaultKind;
 use crate::fault::FaultObservation;
+use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
-use crate::procfs::ProcessIdentity;
 use perjury_history::note::Exit;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -74,9 +74,9 @@ pub struct FaultWitness {
     pub signal_ns: Option<u64>,
     /// The node's process before.
     pub before: Option<ProcessIdentity>,
-    /// Its state letter before, from `/proc/<pid>/stat`.
+    /// Its state letter before, as `ps` prints it.
     pub state_before: Option<char>,
-    /// When `/proc` no longer had that process (or had it as a zombie).
+    /// When the kernel no longer had that process (or had it as a zombie).
     pub gone_ns: Option<u64>,
     /// How that process ended.
     pub exit: Option<Exit>,
@@ -173,7 +173,7 @@ impl FaultWitness {
     fn judge_end(&self) -> Result<String, String> {
         let before = self.process_before()?;
         let signal_ns = self.signal_ns.ok_or_else(|| format!("no signal was sent to {before}"))?;
-        let gone_ns = self.gone_ns.ok_or_else(|| format!("{before} is still in /proc"))?;
+        let gone_ns = self.gone_ns.ok_or_else(|| format!("{before} has not ended"))?;
         if self.fault == FaultKind::Kill
             && let Some(exit) = self.exit
             && exit.signal != Some(9)
@@ -200,7 +200,7 @@ impl FaultWitness {
         };
         let after_us = gone_ns.saturating_sub(signal_ns) / 1000;
         let exit = self.exit.map(|exit| format!(", {exit}")).unwrap_or_default();
-        Ok(format!("{before} gone from /proc {after_us} µs after the signal{exit}{port}"))
+        Ok(format!("{before} ended {after_us} µs after the signal{exit}{port}"))
     }
 
     fn judge_pause(&self) -> Result<String, String> {

@@ -113,6 +113,9 @@ pub struct Application {
     /// Whether something would restart it if it hung.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub liveness_probe: bool,
+    /// Whether the system could not stop it between two writes to files.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub without_file_writes: bool,
     /// The lines of its source, if tickets are to show it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub program: Vec<String>,

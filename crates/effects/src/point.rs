@@ -17,6 +17,7 @@ use strum::{IntoEnumIterator, VariantNames};
     Ord,
     strum::Display,
     strum::EnumIter,
+    strum::EnumMessage,
     strum::VariantNames,
 )]
 #[strum(serialize_all = "kebab-case")]
@@ -27,23 +28,31 @@ pub enum Action {
     KillBefore,
     /// The request arrives, and the process is killed before it has the answer.
     KillAfter,
-    /// As `KillBefore`; then its successor is killed after its first such request.
+    /// As `kill-before`; then its successor is killed after its first such request.
     KillTwice,
-    /// Output is held back from here on while commits pass; then the process is killed.
+    /// Output is held back until a commit has overtaken it or is overdue; then the process is killed. A call that its client gives up
+    /// meanwhile has failed.
     Hold,
-    /// The request is held while the process goes on for a moment; then it is killed.
+    /// A commit is held for 0.6 s while the process goes on; then it is killed.
     Delay,
-    /// The process is paused at work until its next commit is due, and killed after that commit.
+    /// For effects outside Kafka: the process is paused within a large batch until its next commit is due, and killed after that commit. If
+    /// the whole batch is committed already, it is killed without resuming.
     Pause,
-    /// The process gets SIGTERM.
+    /// The process gets SIGTERM, and is killed if it has not ended after 10 s. At a `fetch`, that waits for the first effect of a large batch.
     Term,
-    /// The process is paused until another instance has taken over. Then it goes on, and the request arrives.
+    /// With two instances or more: the process is paused until another instance has taken over. Then it goes on, and the request arrives.
     Zombie,
-    /// The request is held until another instance joins the group.
+    /// With two instances or more: the request is held until another instance joins the group.
     Rebalance,
 }
 
 impl Action {
+    /// The name of each, and what it does.
+    pub fn described() -> impl Iterator<Item = (String, &'static str)> {
+        use strum::{EnumMessage, IntoEnumIterator};
+        Action::iter().map(|one| (one.to_string(), one.get_documentation().unwrap_or_default()))
+    }
+
     /// Whether it takes a second instance.
     pub fn needs_two(self) -> bool {
         matches!(self, Action::Zombie | Action::Rebalance)
@@ -51,25 +60,48 @@ impl Action {
 }
 
 /// How Kafka or a service fails. One that lasts is the same for every process of its trial.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    strum::Display,
+    strum::EnumIter,
+    strum::EnumMessage,
+)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Failure {
-    /// One request gets a retriable error.
+    /// One request gets NOT_ENOUGH_REPLICAS, COORDINATOR_LOAD_IN_PROGRESS or HTTP's status 503.
     Refuse,
     /// One request arrives, and its connection breaks before the answer.
     Cut,
-    /// Writes to the topic get an error that is not retried.
+    /// For 1.5 s, writes to the topic get POLICY_VIOLATION, which no client retries.
     Fail,
-    /// Such requests get a retriable error.
+    /// As `refuse`, for 15 s or until a commit is overdue or the process ends. A process that commits meanwhile is killed, and its successor
+    /// is served.
     Outage,
-    /// Connections to the service, or for any other request to Kafka, are closed.
+    /// As `outage`, but connections are closed: for a call those to the service, and otherwise those to Kafka.
     Down,
-    /// Calls are answered with this status of HTTP.
+    /// Calls are answered with this status: as long as an `outage` for 429, and otherwise for 1.5 s. A sweep tries 401, 408, 429, 500, 502
+    /// and 504.
     #[strum(to_string = "http-{0}")]
     Status(u16),
 }
 
 impl Failure {
+    /// The name of each, and what it does.
+    pub fn described() -> impl Iterator<Item = (String, &'static str)> {
+        use strum::{EnumMessage, IntoEnumIterator};
+        let name = |one: Failure| match one {
+            Failure::Status(_) => "http-STATUS".to_owned(),
+            _ => one.to_string(),
+        };
+        Failure::iter().map(move |one| (name(one), one.get_documentation().unwrap_or_default()))
+    }
+
     /// Whether it goes on after its first request.
     pub fn lasts(self) -> bool {
         !matches!(self, Failure::Refuse | Failure::Cut)

@@ -4,7 +4,6 @@ use crate::judge::CheckConfig;
 use crate::page_cache::first_screen::{LONG_HISTORY_BYTES, keep_first_screen};
 use bytesize::ByteSize;
 use perjury_checker::Report;
-use perjury_cluster::doctor;
 use perjury_intake::IntakeError;
 use perjury_store::RunDir;
 use std::io;
@@ -40,7 +39,7 @@ pub(crate) fn memory_limit(dir: &RunDir) -> Option<ByteSize> {
     }
     let in_segments = dir.header().ok()??["part"]["first"].as_u64().unwrap_or(0);
     let events = in_segments + dir.history_path().metadata().ok()?.len() / BYTES_A_LINE;
-    let most = doctor::free_memory()? / 2;
+    let most = perjury_platform::memory::available()? / 2;
     (events.saturating_mul(BYTES_AN_EVENT) > most).then_some(ByteSize::b(most))
 }
 
@@ -89,8 +88,7 @@ fn within(
 }
 
 fn check(dir: &RunDir, config: &CheckConfig, limit: ByteSize) -> io::Result<Output> {
-    // The program's file may have been replaced during a long run.
-    let mut child = Command::new("/proc/self/exe")
+    let mut child = Command::new(perjury_platform::processes::own_program()?)
         .arg0("perjury")
         .args(["--quiet", "--until-eof", "check", "--output=json"])
         .arg(format!("--memory={}", limit.as_u64()))

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use std::os::fd::AsFd;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -171,8 +172,7 @@ async fn attend(
     handle: ConnectionHandle,
     stop: CancellationToken,
 ) {
-    // The system ends a connection whose other end takes nothing of what was sent.
-    let taken = socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(limits.answer));
+    let taken = perjury_platform::sockets::end_if_unread(stream.as_fd(), limits.answer);
     if let Err(error) = taken {
         tracing::debug!(%error, "cannot set a timeout for unread responses");
     }

@@ -4,6 +4,7 @@ use chrono::{DateTime, Utc};
 use nix::errno::Errno;
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
+use perjury_platform::processes;
 use serde::{Deserialize, Serialize};
 
 /// The last recorded state of a run's writer.
@@ -25,8 +26,7 @@ pub struct StatusFile {
     pub status: WriterState,
     /// The writer's process.
     pub pid: u32,
-    /// The writer's start in clock ticks since boot, as in `/proc/<pid>/stat`: distinguishes it from a later process with the same id.
-    /// Absent where there is no `/proc`.
+    /// The writer's [start](processes::Process::start), which distinguishes it from a later process with the same id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pid_start: Option<u64>,
     /// Wall-clock start of the run.
@@ -46,7 +46,7 @@ impl StatusFile {
         StatusFile {
             status: WriterState::Running,
             pid,
-            pid_start: proc_stat(pid).map(|s| s.start),
+            pid_start: processes::find(pid).ok().flatten().map(|process| process.start),
             started,
             finished: None,
             reason: None,
@@ -62,47 +62,27 @@ impl StatusFile {
     pub fn is_writer_alive(&self) -> bool {
         let Ok(raw) = i32::try_from(self.pid) else { return false };
         // 0 and negative numbers address process groups, never a writer.
-        if raw <= 0 || kill(Pid::from_raw(raw), None) == Err(Errno::ESRCH) {
+        let signal = if raw > 0 { kill(Pid::from_raw(raw), None) } else { Err(Errno::ESRCH) };
+        if signal == Err(Errno::ESRCH) {
             return false;
         }
-        match (proc_stat(self.pid), self.pid_start) {
-            (Some(stat), Some(start)) => stat.start == start && stat.state != 'Z',
-            (Some(stat), None) => stat.state != 'Z',
-            (None, _) => true,
+        let found = match self.pid_start {
+            Some(start) => processes::find_again(self.pid, start),
+            None => processes::find(self.pid),
+        };
+        match found {
+            Ok(Some(process)) => !process.has_ended(),
+            // Another user's process may be hidden.
+            Ok(None) => processes::find(self.pid)
+                .is_ok_and(|now| now.is_none() && signal == Err(Errno::EPERM)),
+            Err(_) => true,
         }
     }
-}
-
-#[derive(Debug, PartialEq, Eq)]
-struct ProcStat {
-    state: char,
-    start: u64,
-}
-
-fn proc_stat(pid: u32) -> Option<ProcStat> {
-    parse_proc_stat(&std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
-}
-
-/// Reads state (field 3) and start (field 22) of proc(5)'s `stat`. The command in field 2 may hold spaces and
-/// parentheses, so the fields are counted from its last closing one.
-fn parse_proc_stat(text: &str) -> Option<ProcStat> {
-    let mut fields = text.rsplit_once(')')?.1.split_ascii_whitespace();
-    let state = fields.next()?.chars().next()?;
-    let start = fields.nth(18)?.parse().ok()?;
-    Some(ProcStat { state, start })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn odd_command_names_do_not_shift_the_fields() {
-        let tail = "S 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 4242 20";
-        let stat = parse_proc_stat(&format!("17 (a) b (c) {tail}"));
-        assert_eq!(stat, Some(ProcStat { state: 'S', start: 4242 }));
-        assert_eq!(parse_proc_stat("17 (cut"), None);
-    }
 
     #[test]
     fn this_process_lives_and_an_impostor_does_not() {

@@ -16,7 +16,7 @@ pub(crate) fn sentence(
     tools.push(if openssl {
         ("perl", "Perl")
     } else {
-        (HEADERS, "OpenSSL's headers with pkg-config (Debian: libssl-dev, pkg-config)")
+        (HEADERS, "OpenSSL's headers with pkg-config (Debian: libssl-dev, pkg-config; Homebrew: openssl@3, pkgconf)")
     });
     tools.retain(|(command, _)| ask(command).is_none());
     let mut lacks: Vec<String> = tools.iter().map(|(_, name)| (*name).to_owned()).collect();

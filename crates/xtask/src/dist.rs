@@ -3,6 +3,7 @@
 use crate::process::{cargo, command, root, run as step, sh, target};
 use crate::{python, wheel};
 use anyhow::{Context, Result};
+use std::env::consts::{ARCH, OS};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -31,7 +32,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     };
     let (out, place) = (target("dist"), tempfile::tempdir()?);
     let wheel = wheel::pack(Some(&program), &out)?;
-    let name = format!("perjury-{}-{}-linux", env!("CARGO_PKG_VERSION"), std::env::consts::ARCH);
+    let name = archive_name(env!("CARGO_PKG_VERSION"));
     let archive = out.join(format!("{name}.tar.gz"));
     pack(&program, &name, &archive)?;
 
@@ -42,11 +43,21 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             .join("perjury"),
     )?;
 
-    let mut sums = Command::new("sha256sum");
-    sums.args([&archive, &wheel].iter().filter_map(|file| file.file_name())).current_dir(&out);
-    step(sums.stdout(fs::File::create(out.join("SHA256SUMS"))?))?;
+    write_sums(&out, &[&archive, &wheel])?;
     println!("the archive and the wheel in {} run the demo", out.display());
     Ok(())
+}
+
+/// `.github/download.sh` asks for this name.
+fn archive_name(version: &str) -> String {
+    format!("perjury-{version}-{ARCH}-{OS}")
+}
+
+fn write_sums(folder: &Path, files: &[&Path]) -> Result<()> {
+    let mut sums = Command::new(if OS == "macos" { "shasum" } else { "sha256sum" });
+    sums.args((OS == "macos").then_some("--algorithm=256"));
+    sums.args(files.iter().filter_map(|file| file.file_name())).current_dir(folder);
+    step(sums.stdout(fs::File::create(folder.join("SHA256SUMS"))?))
 }
 
 /// Packs the program into a folder of this name.
@@ -58,13 +69,47 @@ fn pack(program: &Path, name: &str, archive: &Path) -> Result<()> {
     for file in ["LICENSE", "README.md"] {
         fs::copy(root().join(file), folder.join(file))?;
     }
-    let mut tar =
-        command("tar", &["--sort=name", "--owner=0", "--group=0", "--numeric-owner", "-czf"]);
-    step(tar.arg(archive).arg(name).current_dir(&place))
+    let of_root: &[&str] = match OS {
+        "macos" => &["--uid=0", "--gid=0", "--no-mac-metadata"],
+        _ => &["--sort=name", "--owner=0", "--group=0"],
+    };
+    let mut tar = command("tar", of_root);
+    step(tar.args(["--numeric-owner", "-czf"]).arg(archive).arg(name).current_dir(&place))
 }
 
 /// Without PATH the program finds no other, and in an empty folder it finds nothing of the repository.
 pub(crate) fn demo(program: &Path) -> Result<()> {
     let empty = tempfile::tempdir()?;
     step(Command::new(program).args(["demo", "--no-serve"]).current_dir(&empty).env_clear())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_action_takes_the_archive_of_a_release_if_its_checksum_is_right() {
+        let place = tempfile::tempdir().unwrap();
+        let (release, installed) = (place.path().join("v1.2.3"), place.path().join("root"));
+        fs::create_dir(&release).unwrap();
+        let name = archive_name("1.2.3");
+        let archive = release.join(format!("{name}.tar.gz"));
+        pack(Path::new("/usr/bin/true"), &name, &archive).unwrap();
+        write_sums(&release, &[&archive]).unwrap();
+        let download = |version: &str| {
+            let mut script = command("bash", &[".github/download.sh"]);
+            script.arg(format!("file://{}", place.path().display())).arg(version).arg(&installed);
+            let output = script.output().unwrap();
+            let last = String::from_utf8(output.stdout).unwrap().lines().last().unwrap().to_owned();
+            output.status.success().then_some(last)
+        };
+        for other in ["main", "", "v1.2.4"] {
+            assert_eq!(download(other).unwrap(), "found=false");
+        }
+        assert!(!installed.exists());
+        assert_eq!(download("v1.2.3").unwrap(), "found=true");
+        assert!(installed.join("bin/perjury").is_file());
+        pack(Path::new("/usr/bin/env"), &name, &archive).unwrap();
+        assert_eq!(download("v1.2.3"), None);
+    }
 }

@@ -16,6 +16,7 @@ mod image;
 mod install;
 mod layers;
 mod lint;
+mod macos;
 mod mutants;
 mod pins;
 mod porcupine;

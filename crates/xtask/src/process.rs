@@ -1,6 +1,6 @@
 //! Child processes of the developer commands.
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use std::cell::Cell;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -122,6 +122,7 @@ pub(crate) fn debian(package: &str) -> Result<()> {
     // apt-get fails if another one is running.
     static APT: std::sync::Mutex<()> = std::sync::Mutex::new(());
     let _alone = APT.lock();
+    ensure!(exists("apt-get"), "there is no apt-get: install what Debian calls {package}");
     println!("installing the Debian package {package} with apt-get");
     sh("apt-get", &["update", "--quiet=2"])?;
     sh("apt-get", &["install", "--yes", "--quiet=2", "--no-install-recommends", package])
@@ -134,8 +135,12 @@ pub(crate) fn openssl() -> Result<()> {
             .status()
             .is_ok_and(|status| status.success())
     };
+    let is_missing = || !found() && std::env::var_os("OPENSSL_DIR").is_none();
+    if cfg!(target_os = "macos") && is_missing() {
+        return sh("brew", &["install", "pkgconf", "openssl@3"]);
+    }
     for package in ["pkg-config", "libssl-dev"] {
-        if !found() && std::env::var_os("OPENSSL_DIR").is_none() {
+        if is_missing() {
             debian(package).context("the build needs OpenSSL's headers and pkg-config")?;
         }
     }

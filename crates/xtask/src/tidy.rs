@@ -1,7 +1,7 @@
 //! `cargo xtask tidy`: the project's rules that no compiler checks.
 
 use crate::process::{cargo, root};
-use crate::{layers, purity, typed};
+use crate::{layers, macos, purity, typed};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -205,6 +205,7 @@ fn contents(file: &Path, bytes: u64, text: &str) -> Vec<String> {
     let extension = file.extension().and_then(|e| e.to_str()).unwrap_or_default();
     if extension == "rs" {
         breaches.extend(layers::breaches(file, text));
+        breaches.extend(macos::breaches(file, text));
         breaches.extend(purity::source(file, text));
         breaches.extend(typed::breaches(file, text));
     }

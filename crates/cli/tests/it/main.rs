@@ -32,6 +32,7 @@ mod login;
 mod manual;
 mod memory;
 mod pins;
+mod portable;
 mod private;
 mod real;
 mod recovery;

@@ -1,6 +1,7 @@
 //! Free ports that stay reserved for one cluster, even while its nodes are down.
 
 use crate::process::without_forks;
+use perjury_platform::sockets::least_ephemeral_port;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -8,8 +9,6 @@ use tokio::net::TcpSocket;
 
 /// Where the search begins; ports below are more likely to belong to a service.
 const LOWEST: u16 = 15_000;
-/// The range of ephemeral ports where the kernel does not tell its own.
-const DEFAULT_EPHEMERAL_LOW: u16 = 32_768;
 /// Ports come in blocks of this many. The first of a block is its lock.
 const BLOCK: u16 = 16;
 
@@ -35,7 +34,7 @@ pub(crate) struct Reservation {
 pub(crate) fn reserve(count: usize) -> io::Result<Reservation> {
     without_forks(|| {
         let mut reservation = Reservation::default();
-        let blocks = ephemeral_low().saturating_sub(LOWEST) / BLOCK;
+        let blocks = least_ephemeral_port().saturating_sub(LOWEST) / BLOCK;
         let first = scattered(std::process::id(), SEARCHES.fetch_add(1, Ordering::Relaxed));
         for step in 0..blocks {
             if reservation.addresses.len() >= count {
@@ -73,13 +72,6 @@ fn bind(port: u16) -> io::Result<TcpSocket> {
     socket.set_reuseaddr(false)?;
     socket.bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))?;
     Ok(socket)
-}
-
-fn ephemeral_low() -> u16 {
-    std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range")
-        .ok()
-        .and_then(|text| text.split_ascii_whitespace().next()?.parse().ok())
-        .unwrap_or(DEFAULT_EPHEMERAL_LOW)
 }
 
 #[cfg(test)]

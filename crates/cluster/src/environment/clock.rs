@@ -3,9 +3,9 @@
 //! Nodes of the embedded cluster read that file themselves, and log when their clock has jumped. For other programs the
 //! library is preloaded.
 
+use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
 use crate::process::ProcessSpec;
-use crate::procfs::ProcessIdentity;
 use crate::tool;
 use crate::undo::{UndoJournal, UndoLog};
 use crate::undo_action::UndoAction;
@@ -28,6 +28,7 @@ pub(crate) const CACHE: Duration = Duration::from_secs(1);
 /// # Errors
 /// What to install.
 pub(crate) fn library() -> Result<PathBuf, String> {
+    perjury_platform::require_linux("a skewed clock").map_err(|error| error.to_string())?;
     let below = |root: &Path| {
         let mut dirs = vec![root.join("faketime")];
         let entries = std::fs::read_dir(root).into_iter().flatten().flatten();
@@ -150,8 +151,7 @@ impl SkewedClock {
 
     /// Whether a process has the library loaded.
     pub(crate) fn is_worn_by(process: ProcessIdentity) -> bool {
-        std::fs::read_to_string(format!("/proc/{}/maps", process.pid))
-            .is_ok_and(|maps| maps.contains(LIBRARY))
+        perjury_platform::processes::has_loaded(process.pid, LIBRARY)
     }
 }
 

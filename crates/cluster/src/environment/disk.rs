@@ -6,8 +6,8 @@ use crate::node::NodeId;
 use crate::tool;
 use crate::undo::{UndoJournal, UndoLog};
 use crate::undo_action::UndoAction;
-use nix::fcntl::{FallocateFlags, fallocate};
 use parking_lot::Mutex;
+use perjury_platform::files;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -98,7 +98,7 @@ impl Disk {
         while piece >= block {
             let (from, length) = (i64::try_from(end), i64::try_from(piece));
             let (Ok(from), Ok(length)) = (from, length) else { break };
-            match fallocate(&file, FallocateFlags::empty(), from, length) {
+            match files::allocate(&file, from, length) {
                 Ok(()) => end += piece,
                 Err(_) => piece = piece / 2 / block * block,
             }
@@ -117,7 +117,7 @@ impl Disk {
                 Err(about(path.display())(source))
             }
             // ext4 hands freed blocks out again only after its journal has been committed.
-            _ => Ok(nix::unistd::syncfs(File::open(&self.mount)?)?),
+            _ => files::sync_file_system(&File::open(&self.mount)?),
         }
     }
 

@@ -14,11 +14,11 @@ pub(crate) use clock::{SkewedClock, library};
 
 use crate::error::about;
 use crate::fault::FaultKind;
+use crate::identity::ProcessIdentity;
 use crate::net::{BlockedPath, Namespaces};
 use crate::node::NodeId;
 use crate::placement::{NodeCapabilities, Placement};
 use crate::process::ProcessSpec;
-use crate::procfs::ProcessIdentity;
 use crate::proxy::{Proxy, StoreLinks};
 use crate::undo::UndoJournal;
 use parking_lot::Mutex;

@@ -3,10 +3,10 @@
 use super::{LocalProcesses, Slot, mark_undone};
 use crate::driver::{DriverError, unsupported};
 use crate::fault::FaultKind;
+use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
 use crate::probe::answer_state;
 use crate::process::ProcessSpec;
-use crate::procfs::ProcessIdentity;
 use crate::signal::{self, ProcessSignal};
 use crate::undo::UndoAction;
 use crate::witness::{FaultWitness, PeerView, PortObservation, PortState, connect_state};
@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 /// How long SIGKILL, SIGSTOP and SIGCONT are given to show an effect. They show it at once unless the
 /// machine is busy.
 const EFFECT_TIMEOUT: Duration = Duration::from_secs(20);
-/// How often `/proc` is asked whether the effect is there.
+/// How often the kernel is asked whether the effect is there.
 const EFFECT_POLL: Duration = Duration::from_millis(1);
 /// How long a port may take to refuse connections after its process is gone, and how long a
 /// connection is tried.
@@ -130,7 +130,7 @@ impl LocalProcesses {
         Ok(())
     }
 
-    /// Sends SIGSTOP or SIGCONT and waits until `/proc` shows the effect.
+    /// Sends SIGSTOP or SIGCONT and waits until the kernel shows the effect.
     async fn signal_and_watch(
         &self,
         witness: &mut FaultWitness,

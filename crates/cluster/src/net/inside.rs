@@ -1,7 +1,7 @@
 //! Probes the network from within a namespace.
 
 use crate::witness::PortState;
-use nix::sched::{CloneFlags, setns};
+use perjury_platform::namespaces;
 use std::fs::File;
 use std::io;
 use std::net::{SocketAddr, TcpStream};
@@ -15,8 +15,7 @@ fn within<T: Send + 'static>(
     let path = format!("/run/netns/{namespace}");
     // Only the thread changes its namespace, and it ends with `f`.
     let thread = std::thread::Builder::new().name("perjury-inside".into()).spawn(move || {
-        let file = File::open(path)?;
-        setns(file, CloneFlags::CLONE_NEWNET)?;
+        namespaces::enter(&File::open(path)?)?;
         Ok(f())
     })?;
     thread
@@ -42,28 +41,7 @@ pub(super) fn connect(namespace: Option<&str>, to: SocketAddr, bound: Duration) 
     }
 }
 
-/// How many TCP segments a namespace's kernel sent again so far (`RetransSegs`, RFC 4022).
+/// How many TCP segments a namespace's kernel sent again so far.
 pub(super) fn retransmissions(namespace: &str) -> Option<u64> {
-    // A thread's own view: `/proc/self` would show the namespace of the main thread.
-    let table = within(namespace, || std::fs::read_to_string("/proc/thread-self/net/snmp")).ok()?;
-    retransmitted(&table.ok()?)
-}
-
-fn retransmitted(table: &str) -> Option<u64> {
-    let mut lines = table.lines().filter(|line| line.starts_with("Tcp:"));
-    let (names, values) = (lines.next()?, lines.next()?);
-    let at = names.split(' ').position(|name| name == "RetransSegs")?;
-    values.split(' ').nth(at)?.parse().ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn retransmissions_are_found_by_their_name() {
-        let table = "Ip: A\nIp: 1\nTcp: InSegs OutSegs RetransSegs InErrs\nTcp: 10 11 12 13\n";
-        assert_eq!(retransmitted(table), Some(12));
-        assert_eq!(retransmitted("Udp: A\nUdp: 1\n"), None);
-    }
+    within(namespace, namespaces::retransmissions).ok()?
 }

@@ -15,9 +15,9 @@ mod split;
 
 pub use split::{BlockedPath, Member, cuts};
 
+use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
 use crate::process::ProcessSpec;
-use crate::procfs::ProcessIdentity;
 use crate::tool;
 use crate::undo::{UndoJournal, UndoLog};
 use crate::undo_action::{RULES, UndoAction};
@@ -27,8 +27,7 @@ use rules::RuleSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr as UnixAddr, UnixListener};
+use std::os::unix::net::UnixListener;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -341,8 +340,7 @@ fn free_network() -> io::Result<(u32, UnixListener)> {
             continue;
         }
         let name = format!("perjury-network-{number}");
-        let lock = UnixAddr::from_abstract_name(name).and_then(|at| UnixListener::bind_addr(&at));
-        if let Ok(lock) = lock {
+        if let Ok(lock) = perjury_platform::namespaces::hold_name(&name) {
             return Ok((network, lock));
         }
     }

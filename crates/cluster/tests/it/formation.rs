@@ -1,9 +1,9 @@
 //! Forming clusters of real processes, and reporting at once why it fails.
 
 use crate::support::{LONG, Rig};
-use perjury_cluster::procfs::ports_of;
 use perjury_cluster::{Driver, FormationError, LikelyCause, NodeId, Observation};
 use perjury_history::note::FormationStep;
+use perjury_platform::sockets::ports_of;
 use std::time::Duration;
 
 /// Tries to form a cluster that cannot form and returns the reason. Nothing may be left running.

@@ -146,6 +146,10 @@ fn untried(facts: &Facts<'_>) -> Vec<&'static str> {
             "aborted input (--aborted)",
         ),
         (facts.expected.compared.len() < facts.app.effects.len(), contents),
+        (
+            facts.app.without_file_writes && facts.app.writes_outside(),
+            "crashes between two writes to files (they need Linux)",
+        ),
         (true, "a power loss"),
     ];
     let others = others.into_iter().filter(|(is_untried, _)| *is_untried).map(|(_, what)| what);

@@ -120,7 +120,7 @@ impl<'t> Facts<'t> {
         });
         let clients = Vec::from_iter(clients.collect::<BTreeSet<_>>());
         let text = format!(
-            "Without faults, the application{} made {} of {}{}.",
+            "Without faults, the application{} wrote {} for {}{}.",
             if clients.is_empty() {
                 String::new()
             } else {
@@ -128,9 +128,9 @@ impl<'t> Facts<'t> {
             },
             match effects {
                 0 => words::counted(self.expected.state.len() as u64, "row", "rows"),
-                _ => words::counted(effects, "effect", "effects"),
+                _ => words::counted(effects, "output", "outputs"),
             },
-            words::counted(inputs.len() as u64, "record", "records"),
+            words::counted(inputs.len() as u64, "input", "inputs"),
             if filtered == 0 { String::new() } else { format!(", and filtered {filtered}") },
         );
         report.story.push(Sentence { text, ops: Vec::new() });

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 /// The beginnings of the names of the program's tests that spend their time on clusters.
 const ON_CLUSTERS: &str = "\
-    applications:: audit:: calibrate:: campaign:: clients:: containers:: drivers:: fault_domains:: kafka:: leftovers:: libraries:: private:: real:: schedule:: \
+    applications:: audit:: calibrate:: campaign:: clients:: containers:: drivers:: fault_domains:: kafka:: leftovers:: libraries:: portable:: private:: real:: schedule:: \
     secured:: segments:: settings:: transactions:: workloads:: releases::plans_are_replayed manual::readme \
     manual::getting_started manual::test_my_cluster manual::run_a_campaign manual::run_in_ci";
 
@@ -76,7 +76,7 @@ impl Selection {
     fn add(&mut self, path: &[&str], dependencies: &[Dependency]) {
         match path {
             ["README.md"] => self.add_on_clusters(&["manual::readme"]),
-            ["web", "manual", page] => {
+            ["web", "manual", .., page] => {
                 self.parts.insert(Part::Web);
                 self.add_on_clusters(&[&format!(
                     "manual::{}",

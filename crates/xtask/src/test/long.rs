@@ -3,7 +3,7 @@
 use super::programs::{self, OF_THE_PROGRAM, Program};
 use super::steps::Tests;
 use crate::process::{command, debian, exists, exists_as, java, sh, target};
-use crate::wheel;
+use crate::{macos, wheel};
 use anyhow::{Result, ensure};
 
 /// How many histories the specification generates.
@@ -21,8 +21,16 @@ pub(super) const MORE_CASES: [(&str, &str); 7] = [
 ];
 
 /// The ignored tests that belong to another check, need a program that no registry has, or are started by a test.
-const NOT_SLOW: [&str; 7] =
-    ["secured::", "applications::", "files::", "containers::", "chronik::", "tansu::", "gitea::"];
+const NOT_SLOW: [&str; 8] = [
+    "secured::",
+    "portable::",
+    "applications::",
+    "files::",
+    "containers::",
+    "chronik::",
+    "tansu::",
+    "gitea::",
+];
 
 /// One of them.
 #[derive(Debug, Clone, Copy, clap::Subcommand)]
@@ -39,6 +47,8 @@ pub(crate) enum Check {
     Tools,
     /// Check the corpus and 1,000 random histories on Spark, and one from S3 on a local cluster that loses an executor.
     Spark,
+    /// Type-check the program for macOS, and run its commands with the portable means alone.
+    Macos,
     /// Hold the checker against the specification on generated histories: legal ones, incomplete ones, and ones with a violation.
     Specification {
         /// How many histories to generate. Each is judged whole, with observations removed, and with a wrong answer.
@@ -48,13 +58,14 @@ pub(crate) enum Check {
 }
 
 impl Check {
-    pub(super) const ALL: [Check; 7] = [
+    pub(super) const ALL: [Check; 8] = [
         Check::Slow,
         Check::Secured,
         Check::Containers,
         Check::Applications,
         Check::Tools,
         Check::Spark,
+        Check::Macos,
         Check::Specification { histories: HISTORIES },
     ];
 
@@ -74,6 +85,10 @@ impl Check {
             Check::Secured => test.args(["secured::", "--include-ignored"]),
             Check::Applications => test.args(["applications::", "--include-ignored"]),
             Check::Tools => test.args(["files::", "--include-ignored"]),
+            Check::Macos => {
+                macos::check()?;
+                test.args(["portable::", "--include-ignored"])
+            }
             Check::Containers => return containers(program, tests),
             Check::Spark => return wheel::test_on_cluster(&target("debug").join("perjury")),
             Check::Specification { histories } => {
@@ -96,7 +111,7 @@ impl Check {
                 .is_ok_and(|said| said.status.success()),
         };
         let packages: &[&str] = match self {
-            Check::Specification { .. } => return Ok(()),
+            Check::Macos | Check::Specification { .. } => return Ok(()),
             Check::Secured | Check::Spark => &[],
             Check::Slow => &["default-jdk-headless", "faketime", "kcat"],
             Check::Tools => &["default-jdk-headless", "kcat"],

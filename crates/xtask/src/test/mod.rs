@@ -142,6 +142,7 @@ impl Suite<'_> {
             // In turn, since some look at all that Perjury has left on the machine.
             selected().filter(|one| !one.computes()).for_each(|one| self.rust(one));
             // Chromium's renderers and Spark outlive their parents, and their time would count nowhere.
+            #[cfg(target_os = "linux")]
             let _ = nix::sys::prctl::set_child_subreaper(true);
             scope.spawn(|| {
                 let bin = installing?.join().unwrap_or_else(|panic| resume_unwind(panic))?;
@@ -152,6 +153,7 @@ impl Suite<'_> {
                 steps.run("browser", || browser::test(perjury, &browser::chromium()?, options));
             }
         });
+        #[cfg(target_os = "linux")]
         let _ = nix::sys::prctl::set_child_subreaper(false);
         while waitpid(None, Some(WaitPidFlag::WNOHANG)).is_ok_and(|child| child.pid().is_some()) {}
         for check in Check::ALL.into_iter().filter(|_| self.args.full) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// The command that runs it. The modes are `right`, `no-flush`, `latest`, `stuck`, `file`, `uncommitted`, `seen-first`, `worker`,
 /// `webhook`, `cold-start`, `one-ahead`, `deaf`, `locked`, `job` and `hasty-job`.
-pub(super) fn command(mode: &str) -> String {
+pub(crate) fn command(mode: &str) -> String {
     let this = std::env::current_exe().unwrap();
     let name = "applications::consumer::main";
     format!("MODE={mode} '{}' --exact {name} --ignored --nocapture --skip {{dir}}", this.display())

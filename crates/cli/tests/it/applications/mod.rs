@@ -1,7 +1,7 @@
 //! People's own applications: on the embedded cluster by itself, and under `perjury app`. `cargo xtask applications` also runs the ignored
 //! tests.
 
-mod consumer;
+pub(crate) mod consumer;
 mod examples;
 mod private;
 mod restarts;

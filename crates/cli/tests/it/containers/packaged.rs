@@ -63,7 +63,9 @@ jobs:
     let project = dir.path().join("project");
     fs::create_dir_all(project.join(".github/workflows")).unwrap();
     fs::write(project.join(".github/workflows/test.yml"), workflow).unwrap();
-    fs::copy(repository().join("action.yml"), project.join("action.yml")).unwrap();
+    for file in ["action.yml", ".github/download.sh"] {
+        fs::copy(repository().join(file), project.join(file)).unwrap();
+    }
     let plan = "name = 'lossy'\nseeds = [7]\n[run]\nbugs = ['ack-before-replication']\nschedule = ['pause followers at 2s for 2s', 'kill leader at 3s for 4s']\ntime_limit = '9s'\n";
     fs::write(project.join("my plan.toml"), plan).unwrap();
     // The project has no sources, so the job works only with the program from this stand-in for GitHub's cache.
@@ -83,7 +85,7 @@ runs:
         fs::write(cache.join(step).join("action.yml"), &hit).unwrap();
     }
     let mut act = tool("ACT");
-    act.arg(format!("--local-repository=actions/cache@v4={}", cache.display()));
+    act.arg(format!("--local-repository=actions/cache@v5={}", cache.display()));
     act.args([
         "-P",
         "ubuntu-latest=-self-hosted",

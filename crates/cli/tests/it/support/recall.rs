@@ -5,7 +5,8 @@
 
 use parking_lot::Mutex;
 
-/// The share of runs that must find their bug. The tests overload the machine, so it is below the calibrated rate.
+/// The share of runs that must find their bug. The tests overload the machine, so it is below the rate that
+/// `perjury calibrate --quick` measures.
 const RATE: f64 = 0.877;
 /// The maximum probability that each of the two bounds is broken while independent runs find bugs at [`RATE`].
 const FALSE_ALARM: f64 = 1e-4;
@@ -45,12 +46,4 @@ pub(super) fn count(bug: &str, outcome: &Result<(), String>) {
 fn the_bounds_are_those_that_the_readme_states() {
     let first_too_many = |caught| (0..).find(|missed| has_fallen(caught, *missed)).unwrap();
     assert_eq!((tries(), first_too_many(0), first_too_many(14)), (5, 7, 13));
-}
-
-#[test]
-fn the_tests_ask_for_no_more_than_calibration_measured() {
-    let benchmarks = include_str!("../../../../../web/manual/benchmarks.md");
-    let (before, _) = benchmarks.split_once(" runs with a bug found it").unwrap();
-    let (found, runs) = before.rsplit_once("- ").unwrap().1.split_once(" of ").unwrap();
-    assert!(RATE <= perjury_store::wilson(found.parse().unwrap(), runs.parse().unwrap())[0]);
 }

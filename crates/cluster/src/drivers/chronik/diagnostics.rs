@@ -3,8 +3,8 @@
 use super::layout::FIXED;
 use crate::diagnosis::{LikelyCause, Symptoms};
 use crate::doctor::{Finding, Severity};
+use crate::identity::port_owners;
 use crate::node::NodeId;
-use crate::procfs::port_owners;
 use perjury_secrets::Private;
 use std::collections::BTreeSet;
 
