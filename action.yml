@@ -12,7 +12,7 @@ inputs:
     description: A file of known findings. Only new ones then fail the job.
     default: ""
   program:
-    description: The path of an installed perjury. Without it, the version of this Action is built once, and then taken from the cache.
+    description: The path of an installed perjury. Without it, a release is downloaded, and any other version of this Action is built once and then taken from the cache.
     default: ""
 
 outputs:
@@ -26,40 +26,48 @@ outputs:
 runs:
   using: composite
   steps:
-    - id: source
+    - id: release
       if: inputs.program == ''
+      shell: bash
+      env:
+        REF: ${{ github.action_ref }}
+        RELEASES: ${{ github.server_url }}/${{ github.action_repository }}/releases/download
+      run: bash "$GITHUB_ACTION_PATH/.github/download.sh" "$RELEASES" "$REF" "$RUNNER_TEMP/perjury-program" >> "$GITHUB_OUTPUT"
+    - id: source
+      if: steps.release.outputs.found == 'false'
       shell: bash
       # A ref such as main moves, so the sources name the build. It is linked to the libraries of this system.
       run: |
         cd "$GITHUB_ACTION_PATH"
-        sum=$(find . /etc/os-release \( -name .git -o -name target -o -name node_modules \) -prune -o -xtype f -print0 |
-          LC_ALL=C sort -z | xargs -0 sha256sum | sha256sum)
+        sum=$({
+          cat /etc/os-release 2> /dev/null || sw_vers
+          find . \( -name .git -o -name target -o -name node_modules \) -prune -o -type f -print0 | LC_ALL=C sort -z | xargs -0 shasum -a 256
+        } | shasum -a 256)
         echo "key=perjury-$RUNNER_ARCH-${sum%% *}" >> "$GITHUB_OUTPUT"
-        echo "root=$RUNNER_TEMP/perjury-program" >> "$GITHUB_OUTPUT"
     - id: cache
-      if: inputs.program == ''
-      uses: actions/cache/restore@v4
+      if: steps.release.outputs.found == 'false'
+      uses: actions/cache/restore@v5
       with:
         key: ${{ steps.source.outputs.key }}
-        path: ${{ steps.source.outputs.root }}
-    - if: inputs.program == '' && steps.cache.outputs.cache-hit != 'true'
+        path: ${{ steps.release.outputs.root }}
+    - if: steps.release.outputs.found == 'false' && steps.cache.outputs.cache-hit != 'true'
       shell: bash
       env:
-        ROOT: ${{ steps.source.outputs.root }}
+        ROOT: ${{ steps.release.outputs.root }}
       run: cd "$GITHUB_ACTION_PATH" && cargo install --locked --path crates/cli --root "$ROOT"
     # Now, since a finding fails the job, and actions/cache saves nothing after that.
-    - if: inputs.program == '' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+    - if: steps.release.outputs.found == 'false' && steps.cache.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v5
       with:
         key: ${{ steps.source.outputs.key }}
-        path: ${{ steps.source.outputs.root }}
+        path: ${{ steps.release.outputs.root }}
     - id: test
       shell: bash
       env:
         PLAN: ${{ inputs.plan }}
         FAIL_ON: ${{ inputs.fail-on }}
         KNOWN: ${{ inputs.known }}
-        PROGRAM: ${{ inputs.program || format('{0}/bin/perjury', steps.source.outputs.root) }}
+        PROGRAM: ${{ inputs.program || format('{0}/bin/perjury', steps.release.outputs.root) }}
       run: |
         work=$(mktemp -d "$RUNNER_TEMP/perjury.XXXXXX")
         checks=(${FAIL_ON:+--fail-on "$FAIL_ON"} ${KNOWN:+--known "$KNOWN"})
