@@ -2,9 +2,11 @@
 
 import json
 import os
+import platform
 import re
 import shutil
 import subprocess
+import sys
 import sysconfig
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
@@ -34,4 +36,6 @@ class CarryProgram(BuildHookInterface):
         build_data["force_include"][program] = "perjury/bin/perjury"
         build_data["pure_python"] = False
         # Any Python 3, but only this platform.
-        build_data["tag"] = "py3-none-" + re.sub(r"\W", "_", sysconfig.get_platform())
+        # Python for macOS may be built for both processors, and the program is not.
+        system = f"macosx-11.0-{platform.machine()}" if sys.platform == "darwin" else sysconfig.get_platform()
+        build_data["tag"] = "py3-none-" + re.sub(r"\W", "_", system)

@@ -156,8 +156,8 @@ impl Projected {
         self.places.iter().map(move |piece| self.shelf.get(piece[shard as usize]))
     }
 
-    /// Checks the shards and joins them, round after round. Returns nothing if the history turns out to need a whole check.
-    pub(crate) fn check(&self, config: &CheckConfig, quiet: bool) -> Result<Option<Report>> {
+    /// Checks the shards and joins them, round after round.
+    pub(crate) fn check(&self, config: &CheckConfig, quiet: bool) -> Result<Report> {
         let (plan, options) = (
             &self.plan,
             perjury_checker::Options { threads: 1, ..config.options_for(self.header()) },
@@ -178,14 +178,9 @@ impl Projected {
                     &mut config.budget(),
                 )
             });
-            match joined {
-                Ok(Joined::Report(report)) => return Ok(Some(*report)),
-                Ok(Joined::Tasks(next)) => tasks = next,
-                Err(why @ StageError::NotInWindows(_)) => {
-                    note(&why, quiet);
-                    return Ok(None);
-                }
-                Err(why) => return Err(why.into()),
+            match joined? {
+                Joined::Report(report) => return Ok(*report),
+                Joined::Tasks(next) => tasks = next,
             }
         }
     }

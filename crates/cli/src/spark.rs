@@ -7,7 +7,7 @@ use crate::disk::Means;
 use crate::exit::usage;
 use anyhow::{Context, Result};
 use perjury_checker::Report;
-use perjury_checker::stages::{Joined, Outline, Plan, Planner, Shards, StageError, Task};
+use perjury_checker::stages::{Joined, Outline, Plan, Planner, Shards, Task};
 use perjury_history::{Header, History};
 use perjury_intake::{IntakeError, Pieces};
 use perjury_run::CheckConfig;
@@ -111,11 +111,7 @@ impl Stage {
                 let (plan, summaries) = (plan()?, read("summaries")?.collect::<Result<Vec<_>>>()?);
                 let options = config.options_for(plan.header());
                 let (own, budget) = (&mut slices(plan.shards())?, &mut config.budget());
-                let refused = |why| match why {
-                    StageError::NotInWindows(_) => usage(why.to_string()),
-                    other => other.into(),
-                };
-                match plan.join(&summaries, own, &options, budget).map_err(refused)? {
+                match plan.join(&summaries, own, &options, budget)? {
                     Joined::Report(report) => return Ok(Some((*report, plan.header().clone()))),
                     Joined::Tasks(tasks) => {
                         tasks.iter().try_for_each(|task| append("tasks", task))?

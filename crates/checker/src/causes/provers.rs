@@ -162,10 +162,7 @@ pub(super) const PROOFS: Question<(Vec<Charge>, chain::Described), Vec<Option<Pr
     Question::new("proofs", |ctx, (charges, described)| {
         chain::learn(ctx, described);
         let is_own = |example: &&Example| {
-            ctx.history.owns_offset(
-                example.key.as_deref().and_then(|key| ctx.key_named(key)),
-                example.offset,
-            )
+            ctx.history.owns(example.key.as_deref().and_then(|key| ctx.key_named(key)))
         };
         let seen = observe(ctx, charges.iter().map(|one| &one.example).filter(is_own));
         charges.iter().map(|one| is_own(&&one.example).then(|| prove(ctx, &seen, one))?).collect()
@@ -174,7 +171,7 @@ pub(super) const PROOFS: Question<(Vec<Charge>, chain::Described), Vec<Option<Pr
 /// The proofs of the cases that a report shows. Unlike those of the search, they tell what an operation did in all shards.
 pub(super) fn shown(ctx: &Context<'_>, charges: Vec<Charge>) -> Vec<Option<Proof>> {
     let shard = |Charge { example, .. }: &Charge| {
-        Some(ctx.history.shard_of(ctx.key_named(example.key.as_deref()?), example.offset))
+        Some(ctx.history.shard_of(ctx.key_named(example.key.as_deref()?)))
     };
     let shards = Vec::from_iter(charges.iter().filter_map(shard));
     let all = ctx.ask(shards, &PROOFS, (charges, chain::described(ctx)));

@@ -131,8 +131,8 @@ fn assignments(ctx: &Context<'_>) -> BTreeMap<Process, Vec<usize>> {
 /// The first skipped record whose send and poll satisfy the predicate.
 fn passed_over(ctx: &Context<'_>, is_meant: impl Fn(usize, usize) -> bool) -> Option<Case> {
     let passages = (0..).map(KeyId).zip(&ctx.walk.passages);
-    let ranges = passages.flat_map(|(key, of_key)| of_key.iter().map(move |r| (key, *r)));
-    ranges.filter(|(_, range)| ctx.history.is_home(range.row as usize)).find_map(|(key, range)| {
+    let mut ranges = passages.flat_map(|(key, of_key)| of_key.iter().map(move |r| (key, *r)));
+    ranges.find_map(|(key, range)| {
         let end = range.end.min(range.first.saturating_add(PLACES_MAX));
         (range.first..end).find_map(|place| case(ctx, (key, place), range, &is_meant))
     })
@@ -170,8 +170,7 @@ fn case(
 /// Whether polls skipped to offsets of one topic-partition that are closer together than an index's entries.
 fn is_scattered(ctx: &Context<'_>) -> bool {
     ctx.walk.passages.iter().any(|passages| {
-        let near = passages.iter().filter(|passage| ctx.history.is_within(passage.row as usize, 1));
-        let mut ends: Vec<u32> = near.map(|passage| passage.end).collect();
+        let mut ends: Vec<u32> = passages.iter().map(|passage| passage.end).collect();
         ends.sort_unstable();
         ends.dedup();
         ends.windows(2).any(|pair| pair[1] - pair[0] < INDEX_RECORDS)

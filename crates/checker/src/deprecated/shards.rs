@@ -65,19 +65,13 @@ pub fn check_shard(
         return Err(failed(format!("shard {other} has other options")));
     }
     let details = all.iter().map(|(_, details, _)| *details).fold(Details::default(), Details::and);
-    let division = Division {
-        shards: of.get(),
-        groups: of.get(),
-        owners,
-        events: shard.len(),
-        details,
-        ..Division::default()
-    };
+    let division =
+        Division { shards: of.get(), owners, events: shard.len(), details, ..Division::default() };
     let (recording, around) = observations::read(shard, options);
     let mut survey = Survey::of(&recording, &around);
     survey.counts.polled_records = all.iter().map(|(.., records)| records).sum();
     let numbers: Vec<u32> = (0..).take(shard.len()).collect();
-    let holding = Holding { division: &division, history: shard, numbers: &numbers, window: None };
+    let holding = Holding { division: &division, history: shard, numbers: &numbers };
     let (mut task, mut summaries) = (Some(Task::first(own.number)), Vec::<Summary>::new());
     loop {
         let summary = task.map(|task| holding.examine(&task, options));

@@ -1,6 +1,5 @@
 //! Counts of outcomes, errors, values by key, and unread values over time.
 
-use super::fates::Offsets;
 use super::walk::Lag;
 use crate::cold::Order;
 use crate::facts::Context;
@@ -91,7 +90,6 @@ pub(crate) fn with_open(history: &Recording<'_>, mut counts: Counts) -> Counts {
 
 impl Message for KeyCounts {}
 impl Message for PartitionLedger {}
-impl Message for Offsets {}
 
 /// The counts of each topic-partition, and the [`changes`] in all of them.
 type Values = (Vec<(KeyId, KeyCounts)>, Vec<i64>);
@@ -101,10 +99,10 @@ pub(crate) const VALUES: Question<(), Values> = Question::new("values", |ctx, ()
     (own.collect(), changes(ctx))
 });
 
-pub(crate) const LEDGERS: Question<(), Vec<(PartitionLedger, Option<Offsets>)>> =
+pub(crate) const LEDGERS: Question<(), Vec<PartitionLedger>> =
     Question::new("ledgers", |ctx, ()| {
         let own = ctx.fates().iter().filter(|one| one.ledger.fates.acknowledged > 0);
-        own.map(|one| (one.ledger.clone(), one.offsets.clone())).collect()
+        own.map(|one| one.ledger.clone()).collect()
     });
 
 pub(crate) const LAG: Question<(), Option<Lag>> = Question::new("lag", |ctx, ()| ctx.walk.lag);
@@ -113,13 +111,7 @@ pub(crate) const LAG: Question<(), Option<Lag>> = Question::new("lag", |ctx, ()|
 pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
     let (mut keys, mut change) = (BTreeMap::new(), vec![0; POINTS_MAX]);
     for shard in ctx.gather(&VALUES) {
-        for (id, one) in shard.0 {
-            let counts = match keys.remove(&id) {
-                Some(of_windows) => both(of_windows, &one),
-                None => one,
-            };
-            keys.insert(id, counts);
-        }
+        keys.extend(shard.0);
         change.iter_mut().zip(shard.1).for_each(|(all, one)| *all += one);
     }
     let mut keys: Vec<KeyCounts> = keys.into_values().collect();
@@ -136,18 +128,6 @@ pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
     counts.unseen_series = series(ctx, change);
 }
 
-/// The counts of two windows of one topic-partition.
-fn both(one: KeyCounts, other: &KeyCounts) -> KeyCounts {
-    KeyCounts {
-        acknowledged: one.acknowledged + other.acknowledged,
-        read: one.read + other.read,
-        unseen: one.unseen + other.unseen,
-        lost: one.lost + other.lost,
-        highest_offset: one.highest_offset.max(other.highest_offset),
-        key: one.key,
-    }
-}
-
 fn of_key(key: &KeyIndex, ledger: &PartitionLedger) -> KeyCounts {
     let Totals { acknowledged, read, unseen } = key.totals;
     let (name, lost) = (ledger.key.clone(), ledger.fates.lost);
@@ -156,23 +136,7 @@ fn of_key(key: &KeyIndex, ledger: &PartitionLedger) -> KeyCounts {
 
 /// The ledger of all shards.
 pub(crate) fn ledger(ctx: &Context<'_>) -> Ledger {
-    let (mut partitions, mut of_windows) =
-        (Vec::new(), BTreeMap::<String, (Fates, Offsets)>::new());
-    for (page, offsets) in ctx.gather(&LEDGERS).flatten() {
-        let Some(offsets) = offsets else {
-            partitions.push(page);
-            continue;
-        };
-        let all = of_windows.entry(page.key).or_default();
-        all.0 += page.fates;
-        all.1.merge(offsets);
-    }
-    let page = |(key, (fates, offsets)): (String, (Fates, Offsets))| PartitionLedger {
-        key,
-        fates,
-        offsets: offsets.into(),
-    };
-    partitions.extend(of_windows.into_iter().map(page));
+    let mut partitions: Vec<PartitionLedger> = ctx.gather(&LEDGERS).flatten().collect();
     partitions
         .sort_by_cached_key(|one| (natural(&one.key), one.key.clone(), one.fates.acknowledged));
     let mut omitted = BTreeMap::<&str, Vec<[i64; 2]>>::new();
@@ -206,7 +170,7 @@ fn changes(ctx: &Context<'_>) -> Vec<i64> {
     let mut change = vec![0i64; POINTS_MAX];
     for (_, key) in ctx.index.keys() {
         for slot in key.slots().filter(|s| key.was_sent(*s, Kind::Ok)) {
-            let Some(sent) = key.writer(slot).filter(|row| ctx.history.is_home(*row)) else {
+            let Some(sent) = key.writer(slot) else {
                 continue;
             };
             let read = key.first_read(slot);

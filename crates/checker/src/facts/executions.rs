@@ -5,7 +5,6 @@
 
 use super::Context;
 use super::excuse::{Excuse, Need, Ruling};
-use super::locality::suits_windows;
 use super::trace::{Reading, traces};
 use crate::catalogue::log::IMPOSSIBLE_ANSWER;
 use crate::observations::{Op, Recorder, locked, reads_count};
@@ -23,8 +22,6 @@ const RECORD_BYTES: u64 = 350;
 /// How many records a topic-partition may have if it is accused, and if it is not.
 const ACCUSED_MAX: u64 = 6_000_000;
 const OTHERS_MAX: u64 = 1_000_000;
-/// A window has only part of its topic-partition, so the size of that is estimated.
-const RECORDS_PER_EVENT: u64 = 5;
 /// The budget of a search: this many steps, and [`STEPS_EACH`] for each operation and record.
 const STEPS: u64 = 300_000;
 const STEPS_EACH: u64 = 8;
@@ -75,11 +72,6 @@ pub(crate) fn budget(trace: &Trace) -> u64 {
 /// Whether the options ask for a search of the topic-partitions that nothing accuses.
 pub(crate) fn is_asked(options: &Options) -> bool {
     options.contract == Contract::Kafka && options.rules.looks_for(IMPOSSIBLE_ANSWER.name)
-}
-
-/// Whether a run that [suits windows](suits_windows) and has this many events is searched even if nothing accuses it.
-pub(crate) fn searches_plain_run(events: usize, options: &Options) -> bool {
-    is_asked(options) && events as u64 * RECORDS_PER_EVENT <= records_max(Reading::Lenient, options)
 }
 
 fn records_max(reading: Reading, options: &Options) -> u64 {
@@ -198,14 +190,12 @@ impl Context<'_> {
         }
     }
 
-    /// How many records each topic-partition counts as having at least, by what every shard and window knows.
+    /// How many records each topic-partition counts as having at least, by what every shard knows.
     fn least_size(&self) -> u64 {
         /// What moves a consumer is part of the trace of every topic-partition, at about this fraction of the cost of a record.
         const EVENTS_PER_RECORD: u64 = 100;
         let events = self.history.whole_len() as u64;
-        let is_estimated = suits_windows(self.history, self.around, self.promises, self.options);
-        let moves = events.saturating_mul(self.history.keys_len() as u64) / EVENTS_PER_RECORD;
-        moves.max(if is_estimated { events * RECORDS_PER_EVENT } else { 0 })
+        events.saturating_mul(self.history.keys_len() as u64) / EVENTS_PER_RECORD
     }
 
     /// How many records were polled from each topic-partition.

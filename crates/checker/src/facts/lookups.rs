@@ -107,7 +107,6 @@ impl Context<'_> {
 
     /// The row before which nothing was sent to a topic-partition or read from it.
     pub(super) fn first_use(&self, id: KeyId) -> usize {
-        self.history.window().inspect(|window| window.refuse("a fault may have cut its log"));
         let all =
             self.lookups.first_uses.get_or_init(|| vec![OnceLock::new(); self.index.keys_len()]);
         let key = self.index.key(id);

@@ -14,7 +14,6 @@ pub(crate) mod fates;
 pub(crate) mod in_force;
 pub(crate) mod index;
 pub(crate) mod last_values;
-pub(crate) mod locality;
 pub(crate) mod lookups;
 pub(crate) mod losses;
 pub(crate) mod outages;
@@ -241,15 +240,7 @@ impl<'a> Context<'a> {
     /// Where a case is, if this shard counts it. The join counts those that are about no topic-partition with records.
     pub(crate) fn at(&self, row: usize, key: impl Into<Option<KeyId>>) -> At {
         let key = key.into();
-        (self.history.owns(key) && self.history.is_home(row)).then_some((row, key))
-    }
-
-    /// Where a case at this offset is. It comes first if no row shows it.
-    pub(crate) fn at_offset(&self, row: Option<usize>, key: KeyId, offset: Option<i64>) -> At {
-        match row {
-            Some(row) => self.at(row, key),
-            None => self.history.owns_offset(Some(key), offset).then_some((0, Some(key))),
-        }
+        self.history.owns(key).then_some((row, key))
     }
 
     /// The position of a case, by the name of the topic-partition.

@@ -38,11 +38,9 @@ struct Wait {
     /// Since when it shows that the topic-partition took no write.
     began: i64,
     sent: i64,
-    /// Tells equal waits apart in the same way in every window.
+    /// Tells equal waits apart in the same way in every shard.
     number: usize,
     is_acknowledged: bool,
-    /// Whether another window counts the outage that it ends.
-    is_away: bool,
 }
 
 /// What clients saw in each period between the beginnings and the ends of faults.
@@ -156,9 +154,6 @@ impl Outages {
             let previous = rest.last().map_or(i64::MIN, |one| one.ended);
             let tried = earliest.min(last.began);
             earliest = failed.iter().map(|one| one.began).fold(tried, i64::min);
-            if last.is_away {
-                continue;
-            }
             let began = earliest.max(previous);
             match failed
                 .last()
@@ -225,23 +220,13 @@ fn end_overtaken(waits: &mut Vec<Wait>) {
 /// The waits of this shard's topic-partitions, by their ids.
 fn waits(ctx: &Context<'_>) -> Vec<Vec<Wait>> {
     let history = ctx.history;
-    let (mut all, mut long) = (vec![Vec::new(); history.keys_len()], Vec::new());
+    let mut all = vec![Vec::new(); history.keys_len()];
     for row in history.last_rows(writes_count) {
-        // Earlier windows lack an operation that began long before it ended.
-        let is_long = history.window().zip(history.pair(row)).is_some_and(|(window, invoked)| {
-            Some(window.all.zones.at_row(history.number(invoked)) + 1) < window.home(history, row)
-        });
         each_wait(history, row, |id, wait| {
             if ctx.index.owns(id) && all[id.index()].last() != Some(&wait) {
                 all[id.index()].push(wait);
-                long.extend(
-                    (is_long && !wait.is_away).then_some((id, Wait { is_away: true, ..wait })),
-                );
             }
         });
-    }
-    for (id, wait) in history.pooled("long waits", long) {
-        all[id.index()].extend(ctx.index.owns(id).then_some(wait));
     }
     // A send that failed before its partition was known may have been for any.
     let ids = (0..).map(KeyId).take(all.len());
@@ -268,7 +253,7 @@ fn each_wait(history: &Recording<'_>, row: usize, mut each: impl FnMut(KeyId, Wa
     let invoked = history.pair(row).unwrap_or(row);
     let Some((began, completed)) = history.time(invoked).zip(history.time(row)) else { return };
     let (is_ok, is_partly) = (history.kind(row) == Kind::Ok, is_partly_answered(history, row));
-    let (number, is_away) = (history.number(row), !history.is_home(row));
+    let number = history.number(row);
     let runs = history.answered_at(row).unwrap_or_default();
     let mut times = runs.iter().flat_map(|(count, at)| std::iter::repeat_n(*at, *count));
     // A completion need not repeat the invocation's value.
@@ -292,7 +277,6 @@ fn each_wait(history: &Recording<'_>, row: usize, mut each: impl FnMut(KeyId, Wa
                 sent: began,
                 number,
                 is_acknowledged: is_ok && (done || !is_partly),
-                is_away,
             },
         );
     }

@@ -85,11 +85,6 @@ impl Retention {
         self.age.is_some_and(old)
     }
 
-    /// Whether anything may be deleted within a history that ends at this time, however far faults move the clocks.
-    pub(super) fn may_ever_delete(self, end: Option<i64>) -> bool {
-        self.size.is_some() || self.may_delete(Some(0), end.or(Some(0)), MOVED_CLOCKS_NS)
-    }
-
     /// Whether the history says that records expire.
     pub(crate) fn has_age_limit(self) -> bool {
         self.is_known && self.age.is_some()
@@ -229,10 +224,7 @@ impl Beginnings {
                 all.note_reported(ctx, id, *offset, row, since);
             }
         }
-        // A window lacks the first polls of most consumers, and refuses if one of its own shows a later start.
-        if ctx.history.window().is_none() {
-            all.read(ctx, true);
-        }
+        all.read(ctx, true);
         (all.old, all.undated) = (old(ctx), undated(ctx));
         // A much newer timestamp shows the present.
         all.undated.retain(|place| !all.old.contains_key(place));
@@ -249,11 +241,6 @@ impl Beginnings {
         self.clocks_moved.is_none()
             && ctx.overall.newest.is_none()
             && !ctx.history.says(Field::RecordTs)
-    }
-
-    /// Whether no start of this log is above 0, and no timestamp lets retention delete a record early.
-    pub(super) fn leave_all(&self, id: KeyId) -> bool {
-        self.old.is_empty() && self.rising(id).is_empty()
     }
 
     /// The cluster said where a log begins.
@@ -502,7 +489,6 @@ fn origin(ctx: &Context<'_>, is_needed: bool) -> Option<i64> {
     let has_timestamps = ctx.overall.newest.is_some() || ctx.history.says(Field::RecordTs);
     if !has_timestamps
         || !ctx.promises.retention.has_age_limit()
-        || ctx.history.window().is_some()
         || !ctx.history.holds_anywhere("has old records", is_needed)
     {
         return None;

@@ -261,7 +261,7 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
     }
     if removed > 0 {
         let removed = words::counted(removed, "record was", "records were");
-        said.push(format!("{removed} removed legally, by retention, compaction or a deletion."));
+        said.push(format!("{removed} removed by retention, compaction or a deletion."));
     }
     if undetermined > 0 {
         let open = words::counted(undetermined, "record is", "records are");

@@ -71,8 +71,7 @@ fn of_shard(ctx: &Context<'_>) -> Vec<Cluster> {
     };
     for (_, key) in ctx.index.keys() {
         for slot in key.slots().filter(|slot| key.was_sent(*slot, Kind::Ok)) {
-            if let Some(at) = key.writer(slot).filter(|row| history.is_home(*row)).and_then(of_row)
-            {
+            if let Some(at) = key.writer(slot).and_then(of_row) {
                 all[at].acknowledged += 1;
             }
         }

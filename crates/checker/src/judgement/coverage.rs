@@ -385,9 +385,6 @@ fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
             }
             continue;
         };
-        if !ctx.history.owns_offset(Some(id), Some(target.saturating_sub(1))) {
-            continue;
-        }
         let mut below = (0..key.index_from(*target)).rev().map(|at| (at, key.picked_at(at)));
         let last = below.find(|(_, slot)| {
             key.first_read(*slot).is_some()

@@ -181,7 +181,7 @@ impl SummaryWriter<'_> {
 /// What became of the records, where none is lost or duplicated.
 fn intact(fates: &Fates) -> String {
     let all = words::counted(fates.acknowledged, "acknowledged record", "acknowledged records");
-    let others = [(fates.removed, "removed legally"), (fates.undetermined, "undetermined")];
+    let others = [(fates.removed, "compacted or deleted"), (fates.undetermined, "undetermined")];
     let others = others.into_iter().filter(|(n, _)| *n > 0);
     let others: Vec<String> = others.map(|(n, how)| format!("{} {how}", words::count(n))).collect();
     match (fates.undetermined, others.join(", ")) {

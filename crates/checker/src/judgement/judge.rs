@@ -14,7 +14,7 @@ use crate::options::Contract;
 use crate::par;
 use crate::report::Judgement::{Unspecified, Violation};
 use crate::rules::cases::{Cases, Grounds};
-use crate::rules::{Contents, RULES, Rule, Scope, impossible_answer};
+use crate::rules::{Contents, RULES, Rule, impossible_answer};
 use perjury_history::{Claim, KeyId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -175,11 +175,6 @@ impl Message for Findings {
 
 pub(crate) const FINDINGS: Question<(), Findings> = Question::new("findings", |ctx, ()| {
     let rules = running(ctx);
-    if let Some(window) = ctx.history.window()
-        && rules.iter().any(|rule| !matches!(rule.scope, Scope::Window) && is_exercised(ctx, rule))
-    {
-        window.refuse("one of its rules has to see all of it");
-    }
     let detected =
         par::map(rules.len(), ctx.options.threads, |at| par::attempt(|| (rules[at].detect)(ctx)));
     let opinions = opinions(

@@ -31,7 +31,6 @@ mod topics;
 mod values;
 mod watched;
 mod when;
-mod window;
 mod witness;
 
 pub(crate) use bearing::{Bearing, ByExtra};
@@ -66,4 +65,3 @@ pub(crate) use replicas::{Happened, Replicas, Term};
 pub(crate) use share::{Asked, Details, Division, Reply, Share, each_key, hull, locked};
 pub(crate) use topics::deleted_topics;
 pub(crate) use values::{Offsets, TimeLookup, keys, listed_names, peeked, time_lookups, told_end};
-pub(crate) use window::{MARGIN, Window, Windows, Zones, offsets_shown};

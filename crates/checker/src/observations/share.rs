@@ -3,57 +3,23 @@
 use super::Recording;
 use super::letters::Letter;
 use super::pool::Fact;
-use super::window::{Window, Windows};
 use perjury_history::{History, KeyId, MopRef};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// How a history is divided. Its topic-partitions form *groups*. Each is one shard, unless it is one topic-partition in [`Windows`].
-/// Groups and shards count from 0, and the join has the number after the last.
+/// How a history is divided. Shards count from 0, and the join has the number after the last.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Division {
     pub(crate) shards: u32,
-    pub(crate) groups: u32,
-    /// The group of each topic-partition, by its id.
+    /// The shard of each topic-partition, by its id.
     pub(crate) owners: Vec<u32>,
-    /// Ascending by topic-partition.
-    pub(crate) windows: Vec<Windows>,
     /// Whether these ascend, and each row keeps its lowest and its highest topic-partition in every shard.
     pub(crate) is_ordered: bool,
     /// How many rows the whole history has.
     pub(crate) events: usize,
     pub(crate) details: Details,
-}
-
-impl Division {
-    /// The windows of this group, if it has any.
-    pub(crate) fn windows_of(&self, group: u32) -> Option<&Windows> {
-        self.windows_until(group).filter(|windows| self.owners[windows.key.index()] == group)
-    }
-
-    fn windows_until(&self, group: u32) -> Option<&Windows> {
-        let begun = self.windows.partition_point(|one| self.owners[one.key.index()] <= group);
-        self.windows[..begun].last()
-    }
-
-    /// The shards of this group.
-    pub(crate) fn shards_of(&self, group: u32) -> Range<u32> {
-        let Some(last) = self.windows_until(group) else { return group..group + 1 };
-        match group - self.owners[last.key.index()] {
-            0 => last.shards(),
-            later => last.shards().end + later - 1..last.shards().end + later,
-        }
-    }
-
-    /// The group of this shard.
-    pub(crate) fn group_of(&self, shard: u32) -> u32 {
-        let last = self.windows.iter().rfind(|one| one.first_shard <= shard);
-        last.map_or(shard, |last| {
-            self.owners[last.key.index()] + (shard + 1).saturating_sub(last.shards().end)
-        })
-    }
 }
 
 /// What polled records show besides their offsets and values.
@@ -99,8 +65,6 @@ pub(crate) type Reply = Result<Letter, String>;
 pub(crate) struct Share<'d> {
     pub(crate) division: &'d Division,
     pub(crate) own: u32,
-    pub(crate) group: u32,
-    pub(crate) window: Option<&'d Window<'d>>,
     /// For each row, its row in the whole history.
     pub(crate) numbers: &'d [u32],
     /// What other shards have found, and what this one has found for them.
@@ -172,26 +136,13 @@ impl Recording<'_> {
 
     /// Whether the records of this topic-partition are here. What is about none belongs to the join.
     pub(crate) fn owns(&self, key: Option<KeyId>) -> bool {
-        self.share.is_none_or(|share| self.group_of(key) == share.group)
+        self.share.is_none_or(|share| self.shard_of(key) == share.own)
     }
 
-    fn group_of(&self, key: Option<KeyId>) -> u32 {
+    /// The shard that has the records of this topic-partition.
+    pub(crate) fn shard_of(&self, key: Option<KeyId>) -> u32 {
         let Some(Share { division, .. }) = self.share else { return 0 };
-        key.map_or(division.groups, |key| division.owners[key.index()])
-    }
-
-    /// The shard that has the records of this topic-partition around this offset.
-    pub(crate) fn shard_of(&self, key: Option<KeyId>, offset: Option<i64>) -> u32 {
-        let (Some(Share { division, .. }), group) = (self.share, self.group_of(key)) else {
-            return 0;
-        };
-        let windows = division.windows_of(group);
-        windows.map_or_else(|| division.shards_of(group).start, |windows| windows.shard_at(offset))
-    }
-
-    /// Whether this is that shard.
-    pub(crate) fn owns_offset(&self, key: Option<KeyId>, offset: Option<i64>) -> bool {
-        self.share.is_none_or(|share| self.shard_of(key, offset) == share.own)
+        key.map_or(division.shards, |key| division.owners[key.index()])
     }
 
     /// All shards.
@@ -206,18 +157,9 @@ impl Recording<'_> {
         };
         let mut all = 0..0;
         each_key(self, row, |key| {
-            all = hull(&all, &share.division.shards_of(self.group_of(Some(key))))
+            let owner = share.division.owners[key.index()];
+            all = hull(&all, &(owner..owner + 1));
         });
         all
-    }
-
-    /// The same for what each window finds out by itself: that takes no other shard if the row has only this topic-partition.
-    pub(crate) fn other_keys_at(&self, row: usize) -> Range<u32> {
-        let mut is_alone = true;
-        each_key(self, row, |key| is_alone &= self.owns(Some(key)));
-        match self.share.filter(|share| share.window.is_some() && is_alone) {
-            Some(share) => share.own..share.own + 1,
-            None => self.shards_at(row),
-        }
     }
 }

@@ -24,7 +24,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],

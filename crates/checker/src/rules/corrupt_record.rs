@@ -27,7 +27,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Corruption],

@@ -48,7 +48,7 @@ pub(super) fn rule(entry: &'static Entry) -> Rule {
             Clock::None
         },
         faults_since: Since::FirstUse,
-        scope: Scope::Window,
+        scope: Scope::Partition,
         confirmation: Confirmation::None,
         damage: Damage::Other,
         provers: &[],

@@ -77,8 +77,6 @@ pub(crate) enum Clock {
 /// How much of a history the detector has to see.
 #[derive(Clone, Copy)]
 pub(crate) enum Scope {
-    /// The operations near a case.
-    Window,
     /// A whole topic-partition, and what `observations::pool` brings of others.
     Partition,
     /// Everything. The rule applies only to such histories, and these are never divided. The test must hold for some piece of each.

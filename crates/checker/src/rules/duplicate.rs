@@ -36,7 +36,7 @@ pub(super) const RULE: Rule = Rule {
     premises: OF_COPIES,
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[Prover::Retry],
@@ -148,7 +148,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
             let first = offsets(ctx, (id, slot)).first().map(|(_, offset)| *offset);
             tally.add(
-                Case::new(ctx.at_offset(row, id, first), sender.as_slice())
+                Case::new(ctx.at(row.unwrap_or(0), id), sender.as_slice())
                     .offset(first)
                     .about(About::Record(slot))
                     .since(key.first_sent_at(slot))

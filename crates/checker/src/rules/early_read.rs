@@ -37,7 +37,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::Operations,
     faults_since: Since::FirstUse,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Markers],

@@ -39,7 +39,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
         case.rows.iter().all(|row| {
             !matches!(ctx.history.op(*row), observations::Op::Peek | observations::Op::ShareFetch)
@@ -82,7 +82,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let row = slots.iter().filter_map(|s| ctx.index.key(id).writer(Slot(*s))).min();
         let at = Some(offset(id, index));
         tally.add(
-            Case::new(ctx.at_offset(row, id, at), row.as_slice())
+            Case::new(ctx.at(row.unwrap_or(0), id), row.as_slice())
                 .offset(at)
                 .since(sent(ctx.index.key(id), slots))
                 .until(shown(ctx.index.key(id), slots))

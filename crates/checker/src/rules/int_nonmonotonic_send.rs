@@ -22,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[Prover::BatchOrder],

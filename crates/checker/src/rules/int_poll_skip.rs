@@ -21,7 +21,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::Fetch],

@@ -29,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
     premises: OF_LOSS,
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::DiscardedTopic, Prover::Failover],

@@ -182,7 +182,7 @@ impl Rule {
     pub(crate) fn applies_to(&self, history: &Recording<'_>) -> bool {
         match self.scope {
             Scope::History(applies) => applies(history),
-            Scope::Window | Scope::Partition => true,
+            Scope::Partition => true,
         }
     }
 }

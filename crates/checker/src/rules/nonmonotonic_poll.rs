@@ -23,7 +23,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[],

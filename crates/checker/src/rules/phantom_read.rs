@@ -34,7 +34,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Sends, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
         case.rows.iter().all(|row| ctx.history.op(*row) != Op::ShareFetch)
     }),

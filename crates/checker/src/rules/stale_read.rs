@@ -30,7 +30,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
     faults_since: Since::Operations,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::MissedMarker, Prover::Leader, Prover::Fetch],

@@ -39,7 +39,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Polls, Premise::Positions],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Starvation],
@@ -272,9 +272,6 @@ impl Walk<'_> {
     fn row(&mut self, row: usize) {
         let history = self.ctx.history;
         let (Some(process), Some(time)) = (history.process(row), history.time(row)) else { return };
-        if history.is_after_gap(row) {
-            self.leave(&Reader::Alone(process), |_| true);
-        }
         match history.f(row) {
             F::Assign | F::Subscribe => self.come(process, row, time),
             F::Poll | F::Txn if history.kind(row) == Kind::Ok => {

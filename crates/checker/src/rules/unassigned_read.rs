@@ -28,7 +28,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Positions],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Window,
+    scope: Scope::Partition,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],

@@ -4,27 +4,24 @@ use super::project::operation;
 use super::rounds::Cited;
 use super::runs::Runs;
 use super::slices::{Reader, Rows, Source, Writer, text_of};
-use super::windows::Gathered;
 use super::{Holding, Joined, Plan, StageError, Summary, Task};
 use crate::facts::survey::Survey;
-use crate::observations::{self, Window};
+use crate::observations;
 use crate::options::Options;
 use perjury_history::{History, HistoryBuilder};
 use perjury_linear::Budget;
-use rustc_hash::FxHashSet;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The slices of one shard, or of the join, in the order of their pieces.
 pub type Slices<'a> = &'a mut dyn Iterator<Item = std::io::Result<Vec<u8>>>;
 
 /// What a task has loaded.
-struct Loaded<'p> {
+struct Loaded {
     history: History,
     /// For each row, its row in the whole history.
     numbers: Vec<u32>,
     /// Only the join has one.
     survey: Survey,
-    window: Option<Window<'p>>,
 }
 
 impl Plan {
@@ -38,10 +35,9 @@ impl Plan {
         slices: Slices<'_>,
         options: &Options,
     ) -> Result<Summary, StageError> {
-        let Loaded { history, numbers, window, .. } =
+        let Loaded { history, numbers, .. } =
             &self.load(task.shard, slices, task.rows.iter().collect())?;
-        let holding =
-            Holding { division: &self.division, history, numbers, window: window.as_ref() };
+        let holding = Holding { division: &self.division, history, numbers };
         let mut summary = holding.examine(task, options);
         summary.rows = excerpts(holding, [summary.cited().collect()]).pop().unwrap_or_default();
         Ok(summary)
@@ -59,13 +55,8 @@ impl Plan {
         budget: &mut dyn Budget,
     ) -> Result<Joined, StageError> {
         let cited = summaries.iter().flat_map(|summary| &summary.rows).collect();
-        let Loaded { history, numbers, survey, .. } = self.load(self.shards(), slices, cited)?;
-        let holding = Holding {
-            division: &self.division,
-            history: &history,
-            numbers: &numbers,
-            window: None,
-        };
+        let Loaded { history, numbers, survey } = self.load(self.shards(), slices, cited)?;
+        let holding = Holding { division: &self.division, history: &history, numbers: &numbers };
         let mut joined = holding.join((summaries, &survey), options, budget)?;
         if let Joined::Tasks(tasks) = &mut joined {
             let rows = excerpts(holding, tasks.iter().map(|task| task.cited().collect()));
@@ -79,20 +70,17 @@ impl Plan {
         shard: u32,
         slices: Slices<'_>,
         cited: BTreeMap<&usize, &Vec<u8>>,
-    ) -> Result<Loaded<'_>, StageError> {
+    ) -> Result<Loaded, StageError> {
         let mut builder = HistoryBuilder::new(self.header.clone());
         self.torn.into_iter().for_each(|bytes| builder.mark_torn(bytes));
         self.keys.iter().for_each(|key| _ = builder.key(key));
         let (mut rows, mut survey, mut events) = (Rows::new(builder), Survey::default(), 0);
         let mut cited = cited.into_iter().peekable();
-        let windows = self.division.windows_of(self.division.group_of(shard));
-        let (mut gathered, mut not_dealt) = (Gathered::default(), FxHashSet::default());
         // A record that went missing here would count as lost.
         let mut read = |mut slice: Reader<'_>| {
             ([slice.count()?, slice.count()?] == [shard as usize, events]).then_some(())?;
             events = events.checked_add(slice.count()?)?;
             match slice.text()? {
-                text if windows.is_some() => gathered.read(Reader::new(text))?,
                 [] => {}
                 text => survey.append(serde_json::from_slice(text).ok()?),
             }
@@ -103,11 +91,7 @@ impl Plan {
                 while let Some((number, row)) = cited.next_if(|(number, _)| Some(**number) <= last)
                 {
                     if Some(*number) < last {
-                        // A window would take the shape of an operation for its records.
-                        not_dealt.insert(rows.len());
-                        rows.without = windows.map(|windows| windows.key);
                         rows.read(&mut Reader::new(row))?;
-                        rows.without = None;
                     }
                 }
                 rows.read(&mut slice)?;
@@ -125,19 +109,13 @@ impl Plan {
             return Err(StageError::Incomplete(shard));
         }
         let (history, numbers) = rows.finish();
-        let window = windows.map(|all| {
-            let own = (all, (shard - all.first_shard) as usize);
-            gathered
-                .window(own, (&history, &numbers), &not_dealt)
-                .ok_or(StageError::Incomplete(shard))
-        });
-        Ok(Loaded { window: window.transpose()?, history, numbers, survey })
+        Ok(Loaded { history, numbers, survey })
     }
 }
 
 /// For each set of rows of the whole history, the shapes of their operations.
 fn excerpts(holding: Holding<'_>, sets: impl IntoIterator<Item = BTreeSet<usize>>) -> Vec<Cited> {
-    let Holding { division, history, numbers, window } = holding;
+    let Holding { division, history, numbers } = holding;
     let (recording, _) = observations::read(history, &Options::default());
     let keys: Vec<(u32, u32)> = (0..).zip(division.owners.iter().copied()).collect();
     let from = Source { history: &recording, keys: &keys, runs: &Runs::default() };
@@ -147,16 +125,12 @@ fn excerpts(holding: Holding<'_>, sets: impl IntoIterator<Item = BTreeSet<usize>
             &from,
             (row, number),
             &history.extra(row).map(text_of).unwrap_or_default(),
-            division.groups,
+            division.shards,
         );
         (number, slice.bytes)
     };
     let rows =
         |number: usize| operation(history, numbers.partition_point(|one| (*one as usize) < number));
-    // What a window was only sent lacks a part of its shape. The join has the whole.
-    let is_whole = |row: &usize| window.is_none_or(|window| window.homes[*row].is_some());
-    let excerpt = |set: BTreeSet<usize>| {
-        set.into_iter().flat_map(rows).filter(is_whole).map(written).collect()
-    };
+    let excerpt = |set: BTreeSet<usize>| set.into_iter().flat_map(rows).map(written).collect();
     sets.into_iter().map(excerpt).collect()
 }

@@ -1,7 +1,6 @@
 //! Checks a history a few topic-partitions at a time, with the report of [`check`](crate::check) to the byte.
 //!
-//! An [`Outline`] of each piece of the history goes to the [`Planner`], whose [`Plan`] gives each topic-partition to a *shard*, or if it
-//! is too large, windows of its offsets to several. Then:
+//! An [`Outline`] of each piece of the history goes to the [`Planner`], whose [`Plan`] gives each topic-partition to a *shard*. Then:
 //! 1. [`Plan::project`] turns each piece into one *slice* for each shard, with only the rows that this shard needs.
 //! 2. [`Plan::examine`] checks one shard alone, and returns a [`Summary`].
 //! 3. [`Plan::join`] merges the summaries and judges them. It returns the report, or [`Task`]s for another round: where a shard has found
@@ -43,8 +42,6 @@ mod project;
 mod rounds;
 mod runs;
 mod slices;
-mod windows;
-mod zoning;
 
 pub use load::Slices;
 pub use outline::Outline;
@@ -72,7 +69,8 @@ pub enum StageError {
     /// A slice cannot be read.
     #[error("cannot read a shard: {0}")]
     Io(#[from] std::io::Error),
-    /// A window of a topic-partition cannot tell by itself. The history has to be checked whole.
+    /// Never returned.
+    #[deprecated(note = "no plan divides a topic-partition")]
     #[error("a topic-partition cannot be checked in windows of offsets: {0}")]
     NotInWindows(String),
     /// The rounds do not end, as when tasks have different options.

@@ -42,8 +42,6 @@ pub(super) struct Partition {
     pub(super) key: Scalar,
     /// The memory for its records and its plain sends.
     pub(super) bytes: u64,
-    /// The lowest and the highest offset that a send was told.
-    pub(super) offsets: Option<(i64, i64)>,
 }
 
 /// What a [`Planner`](super::Planner) needs of one piece of a history.
@@ -192,12 +190,8 @@ impl Outline {
         let mut all = vec![Tally::default(); history.keys_len()];
         for row in 0..history.len() {
             for mop in history.mops(row) {
-                let MopRef::Send { key, done, offset, .. } = mop else { continue };
+                let MopRef::Send { key, done, .. } = mop else { continue };
                 let tally = &mut all[key.index()];
-                if let Some(offset) = offset {
-                    let (lowest, highest) = tally.offsets.get_or_insert((offset, offset));
-                    (*lowest, *highest) = (offset.min(*lowest), offset.max(*highest));
-                }
                 (tally.bytes, tally.sent) =
                     (tally.bytes + SEND_BYTES / 2, tally.sent + u64::from(done));
             }
@@ -221,12 +215,11 @@ struct Tally {
     /// A record takes memory once, however often it is polled.
     sent: u64,
     has_details: bool,
-    offsets: Option<(i64, i64)>,
 }
 
 impl Tally {
     fn partition(self, key: &Scalar) -> Partition {
         let each = RECORD_BYTES + DETAILS_BYTES * u64::from(self.has_details);
-        Partition { key: key.clone(), bytes: self.bytes + each * self.sent, offsets: self.offsets }
+        Partition { key: key.clone(), bytes: self.bytes + each * self.sent }
     }
 }

@@ -2,14 +2,10 @@
 
 use super::Undivided;
 use super::outline::{Client, MALFORMED, Outline, UNTIMED};
-use super::zoning::Zoning;
-use crate::facts::executions;
-use crate::facts::locality::suits_windows;
-use crate::facts::promises::Promises;
-use crate::observations::{self, Bearing, Details, Division, FaultTimeline, Windows, hull};
+use crate::observations::{self, Bearing, Details, Division, FaultTimeline, hull};
 use crate::options::{Model, Options};
 use indexmap::IndexSet;
-use perjury_history::{Event, Header, HistoryBuilder, KeyId, Part, Scalar};
+use perjury_history::{Event, Header, HistoryBuilder, Part, Scalar};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,10 +25,9 @@ const KEY_BYTES: u64 = 1_200;
 pub enum Shards {
     /// This many, or fewer where topic-partitions are few or differ in size.
     UpTo(NonZeroU32),
-    /// As many as it takes for each to be checked in about this many bytes. A topic-partition that is too large for that is
-    /// divided into windows of offsets, if the history is of a kind that has them.
+    /// As many as it takes for each to be checked in about this many bytes.
     Within(u64),
-    /// The same, but a topic-partition that is too large and has no windows gets a shard of its own, if this is much smaller than the whole.
+    /// The same, but a topic-partition that is too large for that gets a shard of its own, if this is much smaller than the whole.
     WithinOrAlone(u64),
 }
 
@@ -79,11 +74,6 @@ impl Plan {
         self.division.shards
     }
 
-    /// How many [groups](Division) there are. The join has this number.
-    pub(super) fn groups(&self) -> u32 {
-        self.division.groups
-    }
-
     /// The id of each key, and when faults were.
     pub(super) fn tables(&self) -> &(FxHashMap<Scalar, u32>, FaultTimeline) {
         self.tables.get_or_init(|| {
@@ -107,7 +97,7 @@ impl Plan {
         let has_sends = self.bearing == Bearing::Others && bearing > Bearing::Records;
         let is_everywhere = has_sends || bearing >= Bearing::Anything;
         Reach {
-            shards: if is_everywhere { 0..self.groups() + 1 } else { self.owners(ids) },
+            shards: if is_everywhere { 0..self.shards() + 1 } else { self.owners(ids) },
             has_sends,
         }
     }
@@ -153,7 +143,6 @@ pub struct Planner {
     keys: IndexSet<Scalar>,
     /// For each key, its memory.
     partitions: Vec<u64>,
-    zonings: Vec<Zoning>,
     pieces: BTreeMap<usize, usize>,
     /// The ids of the keys of each piece, and the memory for its operations.
     passing: Vec<(Range<u32>, u64)>,
@@ -201,16 +190,9 @@ impl Planner {
         let Some((from, to)) = outline.times else { return Ok(()) };
         require(self.end.replace(to) <= Some(from), UNTIMED)?;
         let mut ids = 0..0;
-        let all = outline.partitions.iter().map(|partition| partition.bytes).sum();
         for partition in std::mem::take(&mut outline.partitions) {
             let (id, _) = self.keys.insert_full(partition.key);
             self.partitions.resize(self.keys.len(), 0);
-            self.zonings.resize_with(self.keys.len(), Zoning::default);
-            self.zonings[id].add(
-                partition.offsets,
-                (partition.bytes, all),
-                self.events + outline.events,
-            );
             self.partitions[id] += partition.bytes;
             ids = hull(&ids, &only(id));
         }
@@ -303,8 +285,8 @@ impl Planner {
         };
         match shards {
             Shards::UpTo(count) => drop(self.divide(&mut plan, count.get().into())),
-            Shards::Within(bytes) => self.fit(&mut plan, options, (bytes.max(1), false))?,
-            Shards::WithinOrAlone(bytes) => self.fit(&mut plan, options, (bytes.max(1), true))?,
+            Shards::Within(bytes) => self.fit(&mut plan, bytes.max(1), false)?,
+            Shards::WithinOrAlone(bytes) => self.fit(&mut plan, bytes.max(1), true)?,
         }
         let lasting = self.clients.iter().filter(|(_, known)| known.spans_pieces);
         plan.lasting =
@@ -318,13 +300,7 @@ impl Planner {
     }
 
     /// Divides the history into ever more shards, until each is small enough.
-    fn fit(
-        &self,
-        plan: &mut Plan,
-        options: &Options,
-        (bytes, may_exceed): (u64, bool),
-    ) -> Result<(), Undivided> {
-        let has_windows = self.suits_windows(options);
+    fn fit(&self, plan: &mut Plan, bytes: u64, may_exceed: bool) -> Result<(), Undivided> {
         let whole: u64 = self.divide(plan, 1).iter().sum();
         let mut count = whole.div_ceil(bytes);
         loop {
@@ -333,22 +309,10 @@ impl Planner {
                 loads.iter().sum::<u64>() <= OVERLAP_MAX * whole,
                 "its topic-partitions share too many operations",
             )?;
-            let (mut windows, mut next, mut shards) = (Vec::new(), 0, 0);
             let fits = |(load, keys): (&u64, &[u32])| {
-                let (id, is_alone) = (next, keys.len() == 1);
-                let cut = || self.zonings[id].windows(KeyId(id.try_into().ok()?), *load, bytes);
-                let own = (*load > bytes && is_alone && has_windows).then(cut).flatten();
-                let own = own.map(|own| Windows { first_shard: shards, ..own });
-                (next, shards) =
-                    (next + keys.len(), own.as_ref().map_or(shards + 1, |own| own.shards().end));
-                let fits = own.is_some()
-                    || *load <= bytes
-                    || (may_exceed && is_alone && *load <= whole / 4 * 3);
-                windows.extend(own);
-                fits
+                *load <= bytes || (may_exceed && keys.len() == 1 && *load <= whole / 4 * 3)
             };
             if loads.iter().zip(plan.division.owners.chunk_by(u32::eq)).all(fits) {
-                (plan.division.windows, plan.division.shards) = (windows, shards);
                 return Ok(());
             }
             require(
@@ -359,22 +323,12 @@ impl Planner {
         }
     }
 
-    fn suits_windows(&self, options: &Options) -> bool {
-        let bare = HistoryBuilder::new(self.header.clone().unwrap_or_default()).finish();
-        let (history, mut around) = observations::read(&bare, options);
-        around.end = self.end;
-        let promises = Promises::new(&history, &around, options).strongest();
-        self.bearing <= Bearing::Client
-            && !executions::searches_plain_run(self.events, options)
-            && suits_windows(&history, &around, &promises, options)
-    }
-
     /// Gives each shard a range of ids, so that topic-partitions that are used at the same time stay together. Returns about how much
     /// memory each shard takes.
     fn divide(&self, plan: &mut Plan, count: u64) -> Vec<u64> {
         let total: u64 = self.partitions.iter().sum();
         let (mut loads, mut before, mut last) = (Vec::<u64>::new(), 0, None);
-        let Division { groups: shards, owners, .. } = &mut plan.division;
+        let Division { shards, owners, .. } = &mut plan.division;
         (*shards, *owners) = (0, Vec::new());
         for bytes in &self.partitions {
             let place = u128::from(before + bytes / 2) * u128::from(count) / u128::from(total);
@@ -386,7 +340,6 @@ impl Planner {
             loads[*shards as usize - 1] += bytes;
             before += bytes;
         }
-        plan.division.shards = plan.division.groups;
         let consumer = Bearing::Client;
         let mut used = vec![0; loads.len()];
         for (ids, bytes) in &self.passing {

@@ -9,13 +9,10 @@
 //! - everything that a client does if that [bears](Bearing) on any topic-partition, as membership of a group does;
 //! - the rows of the nemesis and the cluster, crashes, and the operations that are not whole within one piece;
 //! - *samples*: the first operation of each sort in the piece, so that what holds if any row says so holds in every shard.
-//!
-//! Here a shard is a whole group of topic-partitions. `windows.rs` divides it further if it has windows.
 
 use super::plan::Reach;
 use super::runs::Runs;
 use super::slices::{Source, Writer, text_of};
-use super::windows::Hand;
 use super::{Plan, StageError};
 use crate::facts::counts;
 use crate::facts::survey::Survey;
@@ -118,7 +115,7 @@ impl Clients {
             };
             let all = lasting.cloned().unwrap_or_else(|| plan.reach(*bearing, ever));
             // Only a client that matters everywhere goes to the join.
-            let own = ids.filter(|_| at != *last && !all.shards.contains(&plan.groups()));
+            let own = ids.filter(|_| at != *last && !all.shards.contains(&plan.shards()));
             own.map_or(all, |ids| Reach { shards: plan.owners(&ids), has_sends: false })
         };
         self.stints.into_iter().enumerate().map(reach).collect()
@@ -163,7 +160,7 @@ impl Plan {
         points.filter(|row| *row < piece.len()).for_each(for_join);
         let survey = serde_json::to_vec(&survey).ok()?;
         let (mut rows, mut shards) =
-            (vec![Vec::<u32>::new(); self.groups() as usize + 1], Vec::new());
+            (vec![Vec::<u32>::new(); self.shards() as usize + 1], Vec::new());
         for (row, small) in (0..piece.len()).zip(0..) {
             self.shards_of(
                 &from,
@@ -174,29 +171,12 @@ impl Plan {
             shards.drain(..).for_each(|shard| rows[shard as usize].push(small));
         }
         let extras = ByExtra::new(history, |extra| (text_of(extra), self.listed_owners(extra)));
-        for (group, rows) in (0..).zip(rows) {
-            let write = |shard: u32, rows: &[u32], text: &[u8]| {
-                let mut slice = Writer::default();
-                [shard as usize, first, piece.len()]
-                    .into_iter()
-                    .for_each(|count| slice.count(count));
-                slice.text(text);
-                write_rows(&mut slice, (&from, &extras), rows, (first, group)).map(|()| slice.bytes)
-            };
-            let shards = self.division.shards_of(group);
-            let Some(windows) = self.division.windows_of(group) else {
-                let text = if group == self.groups() { &survey[..] } else { &[] };
-                keep(shards.start, write(shards.start, &rows, text)?);
-                continue;
-            };
-            let (name, now) = (&self.keys[windows.key.index()], windows.zones.at_row(first));
-            let hand = Hand { history, windows, key: piece.key_id(name), name, rows: &rows, now };
-            let is_shared = |row: usize| routes[row].is_for_all || routes[row].is_for_join;
-            for (shard, dealt) in
-                shards.zip(hand.deal(is_shared, |one| self.lasting.contains_key(&one)))
-            {
-                keep(shard, write(shard, &dealt.rows(), &dealt.text(first))?);
-            }
+        for (shard, rows) in (0..).zip(rows) {
+            let mut slice = Writer::default();
+            [shard as usize, first, piece.len()].into_iter().for_each(|count| slice.count(count));
+            slice.text(if shard == self.shards() { &survey } else { &[] });
+            write_rows(&mut slice, (&from, &extras), &rows, (first, shard))?;
+            keep(shard, slice.bytes);
         }
         Some(())
     }
@@ -224,7 +204,7 @@ impl Plan {
     ) {
         let route = routes[row];
         if route.is_for_all {
-            return shards.extend(0..=self.groups());
+            return shards.extend(0..=self.shards());
         }
         let reach = &reaches[route.stints[0] as usize];
         let mut add_owners = |row: usize| {
@@ -234,7 +214,7 @@ impl Plan {
         };
         if route.is_plain_send && !reach.has_sends {
             add_owners(row);
-        } else if route.is_inner_poll && !reach.shards.contains(&self.groups()) {
+        } else if route.is_inner_poll && !reach.shards.contains(&self.shards()) {
             // Up to the next poll, it is the last one before each of these.
             let next = |at: &usize| {
                 (*at == row || routes[*at].is_plain_send).then_some(routes[*at].next as usize)
@@ -250,10 +230,10 @@ impl Plan {
         shards.dedup();
         // Every operation is somewhere, since it may be part of a cycle.
         if shards.is_empty() {
-            shards.push(u32::try_from(row).unwrap_or(0) % self.groups());
+            shards.push(u32::try_from(row).unwrap_or(0) % self.shards());
         }
-        if route.is_for_join && shards.last() != Some(&self.groups()) {
-            shards.push(self.groups());
+        if route.is_for_join && shards.last() != Some(&self.shards()) {
+            shards.push(self.shards());
         }
     }
 
@@ -323,29 +303,29 @@ impl Plan {
     }
 }
 
-/// The text of each extra, and for a long list the only group that needs each name.
+/// The text of each extra, and for a long list the only shard that needs each name.
 type Extras = ByExtra<(Vec<u8>, Option<Vec<Option<u32>>>)>;
 
-/// Appends these rows of a piece, which begins at the row `first`, as the shards of a group see them.
+/// Appends these rows of a piece, which begins at the row `first`, as a shard sees them.
 fn write_rows(
     slice: &mut Writer,
     (from, extras): (&Source<'_>, &Extras),
     rows: &[u32],
-    (first, group): (usize, u32),
+    (first, shard): (usize, u32),
 ) -> Option<()> {
     let (history, rows) = (from.history, || rows.iter().map(|row| *row as usize));
     let polled = rows().flat_map(|row| history.polled(row));
-    let runs = &Runs::of(polled.filter(|records| from.keys[records.key.index()].1 == group));
+    let runs = &Runs::of(polled.filter(|records| from.keys[records.key.index()].1 == shard));
     let from = &Source { runs, ..*from };
     slice.runs(from);
     for row in rows() {
         let extra = match extras.at(history, row) {
             Some((_, Some(owners))) if history.op(row) == Op::Assign => {
-                &own_list(history, row, owners, group)?
+                &own_list(history, row, owners, shard)?
             }
             other => other.map_or(&[][..], |(text, _)| text),
         };
-        slice.row(from, (row, first + row), extra, group);
+        slice.row(from, (row, first + row), extra, shard);
     }
     Some(())
 }

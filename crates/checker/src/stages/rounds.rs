@@ -6,9 +6,9 @@ use crate::check;
 use crate::cold::Order;
 use crate::facts::questions::Answerable;
 use crate::facts::survey::Survey;
-use crate::facts::{Context, counts, dependencies, locality, outages, overall, suspicions};
+use crate::facts::{Context, counts, dependencies, outages, overall, suspicions};
 use crate::judgement::{answer, confidence, coverage, judge, open};
-use crate::observations::{Asked, Division, Fact, Reply, Share, Window, give_up, locked};
+use crate::observations::{Asked, Division, Fact, Reply, Share, give_up, locked};
 use crate::options::Options;
 use crate::par::attempt;
 use perjury_history::History;
@@ -71,8 +71,6 @@ pub struct Summary {
     /// Unless it adds to an earlier one: the facts for other shards, and a digest of all facts that its answers rest on.
     basis: Option<(BTreeSet<Fact>, u64)>,
     replies: Vec<(Asked, Reply)>,
-    /// Why the replies of a window do not hold.
-    refusal: Option<String>,
     pub(super) rows: Cited,
 }
 
@@ -127,17 +125,14 @@ pub(crate) struct Holding<'a> {
     pub(crate) history: &'a History,
     /// For each of them, its row in the whole history.
     pub(crate) numbers: &'a [u32],
-    pub(crate) window: Option<&'a Window<'a>>,
 }
 
 impl<'a> Holding<'a> {
     fn share(self, own: u32, heard: Vec<&'a Fact>) -> Share<'a> {
-        let Holding { division, numbers, window, .. } = self;
+        let Holding { division, numbers, .. } = self;
         Share {
             division,
             own,
-            group: division.group_of(own),
-            window,
             numbers,
             heard,
             told: Mutex::default(),
@@ -152,15 +147,10 @@ impl<'a> Holding<'a> {
         let mut replies = Vec::new();
         let answered = attempt(|| {
             check::with_facts(self.history, &share, options, |ctx| {
-                if !task.adds {
-                    locality::verify(ctx);
-                }
                 replies = task.answer(ctx);
             });
         });
         if let Err(panic) = answered {
-            // A later round would answer without having verified the window.
-            self.window.into_iter().for_each(|window| window.refuse("the check of one failed"));
             replies =
                 task.questions.iter().map(|asked| (asked.clone(), Err(panic.clone()))).collect();
         }
@@ -171,10 +161,6 @@ impl<'a> Holding<'a> {
             round: task.round,
             basis: (!task.adds).then_some((told, digest)),
             replies,
-            refusal: self
-                .window
-                .and_then(|window| window.refusal.get())
-                .map(|why| (*why).to_owned()),
             rows: Cited::new(),
         }
     }
@@ -187,9 +173,6 @@ impl<'a> Holding<'a> {
         budget: &mut dyn Budget,
     ) -> Result<Joined, StageError> {
         let shards = self.division.shards;
-        if let Some(why) = summaries.iter().filter_map(|summary| summary.refusal.as_ref()).min() {
-            return Err(StageError::NotInWindows(why.clone()));
-        }
         let (mut bases, mut replies) =
             (vec![None; shards as usize], vec![BTreeMap::new(); shards as usize]);
         let mut in_order = Vec::from_iter(summaries);

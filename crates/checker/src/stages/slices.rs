@@ -54,7 +54,7 @@ fn extra_of(text: &[u8]) -> serde_json::Result<Extra> {
 /// The rows that are written, and whose topic-partitions they name.
 pub(super) struct Source<'a> {
     pub(super) history: &'a Recording<'a>,
-    /// By the id that each key has there, its id in the whole history and its group.
+    /// By the id that each key has there, its id in the whole history and its shard.
     pub(super) keys: &'a [(u32, u32)],
     /// Those of the slice.
     pub(super) runs: &'a Runs<'a>,
@@ -110,7 +110,7 @@ impl Writer {
         self.bytes.push(END);
     }
 
-    /// Appends a row, which has this number in the whole history and this [extra](text_of), as the shards of the group `owner` see it.
+    /// Appends a row, which has this number in the whole history and this [extra](text_of), as the shard `owner` sees it.
     pub(super) fn row(
         &mut self,
         from: &Source<'_>,
@@ -317,8 +317,6 @@ pub(super) struct Rows {
     numbers: Vec<u32>,
     /// Those of the current slice.
     runs: Vec<SetAside>,
-    /// The topic-partition whose records are left out of the rows that follow.
-    pub(super) without: Option<KeyId>,
     /// The heads of the rows that are not finished.
     times: Vec<i64>,
     processes: Vec<ProcessCode>,
@@ -331,11 +329,6 @@ impl Rows {
     /// The builder must know all keys.
     pub(super) fn new(builder: HistoryBuilder) -> Self {
         Rows { builder, ..Rows::default() }
-    }
-
-    /// How many rows have been read.
-    pub(super) fn len(&self) -> usize {
-        self.numbers.len()
     }
 
     /// Stores the runs with which a slice begins.
@@ -401,7 +394,6 @@ impl Rows {
                     let (key, value) = (self.key(slice)?, self.value(slice)?);
                     let offset = if what == SEND_OPEN { None } else { slice.maybe(Reader::int)? };
                     match what {
-                        _ if Some(key) == self.without => {}
                         SEND_OPEN => self.builder.mop_send_open(key, value),
                         _ => self.builder.mop_send_done(key, value, offset),
                     }
@@ -430,7 +422,6 @@ impl Rows {
         let key = self.key(slice)?;
         self.builder.begin_group(key);
         match what {
-            FOREIGN_RECORDS if Some(key) == self.without => {}
             FOREIGN_RECORDS => self.builder.record(None, ValueId(0), None),
             PLAIN_RECORDS => {
                 let (len, mut offset, mut value) = (slice.count()?, slice.int()?, 0i64);

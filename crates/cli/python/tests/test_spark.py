@@ -101,19 +101,12 @@ def test_more_shards_than_cores_give_the_same_reports(spark, tmp_path, monkeypat
     assert {run: without_place(report) for run, report in reports.items()} == expected
 
 
-def test_one_large_partition_is_shared_among_tasks_unless_its_windows_refuse(spark, tmp_path, monkeypatch):
+def test_a_partition_that_exceeds_the_memory_has_the_report_of_the_whole(spark, tmp_path, monkeypatch):
     monkeypatch.setattr(perjury.spark, "_SHARD_BYTES", 0)
-    for name, more in {"valid": [], "phantom": ["--defect=phantom-read"]}.items():
-        options = ["--keys=1", "--operations=40000", "--segments=6000", *more]
-        subprocess.run([perjury.PROGRAM, "generate", *options, "--out", tmp_path / name], check=True)
-
-    def assert_alike(name):
-        report = perjury.spark.check(spark, str(tmp_path / name), memory="8MiB")
-        assert without_place(report) == without_place(perjury.check(tmp_path / name))
-
-    assert_alike("phantom")
-    monkeypatch.delattr(perjury._tasks, "judge")
-    assert_alike("valid")
+    run, options = tmp_path / "run", ["--keys=1", "--operations=40000", "--segments=6000", "--defect=phantom-read"]
+    subprocess.run([perjury.PROGRAM, "generate", *options, "--out", run], check=True)
+    report = perjury.spark.check(spark, str(run), memory="8MiB")
+    assert without_place(report) == without_place(perjury.check(run))
 
 
 def test_a_uri_with_a_host_is_read_by_spark_and_named_in_reports_and_errors(spark, tmp_path):

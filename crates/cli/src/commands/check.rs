@@ -243,8 +243,8 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         let bytes = mib.saturating_mul(1 << 20);
         // A small file in columns may stand for terabytes of lines.
         let on_disk = bytes.saturating_mul(2);
-        setrlimit(Resource::RLIMIT_AS, bytes, bytes)
-            .and_then(|()| setrlimit(Resource::RLIMIT_FSIZE, on_disk, on_disk))
+        perjury_platform::memory::limit(bytes)
+            .and_then(|()| Ok(setrlimit(Resource::RLIMIT_FSIZE, on_disk, on_disk)?))
             .map_err(|e| usage(format!("--memory-max {mib}: cannot set the limit: {e}")))?;
     }
     let mut reading = args.reading.reading(&check_config.options_for(&Header::default()));
@@ -347,9 +347,7 @@ fn in_shards(
         };
         let (header, read) = (projected.header().clone(), Instant::now());
         admit(&header, reading)?;
-        let Some(report) = projected.check(config, quiet)? else {
-            return args.memory.begin_again().map(|()| None);
-        };
+        let report = projected.check(config, quiet)?;
         let checked = Instant::now();
         note_options(&header);
         let (given, path) = (args.paths[0].clone(), pieces.path);

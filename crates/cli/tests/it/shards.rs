@@ -43,15 +43,15 @@ fn a_file_of_several_pieces_and_a_run_in_segments_have_the_report_of_the_whole()
 }
 
 #[test]
-#[ignore = "700,000 operations, and the checker's tests have windows: cargo xtask slow"]
-fn a_topic_partition_that_exceeds_the_memory_is_checked_in_windows() {
+#[ignore = "700,000 operations: cargo xtask slow"]
+fn a_topic_partition_that_exceeds_the_memory_is_paged() {
     let place = tempfile::tempdir().unwrap();
     let run = place.path().join("run");
     generate(&run, &["--keys=1", "--operations=700000", "--segments=50000"]);
     // With the default, the specification would confirm the loss on the whole topic-partition.
     let unconfirmed = "--search-memory=16";
     let (report, said) = check(&run, &["--memory=128MiB", unconfirmed]);
-    assert!(said.contains("checking a round") && !said.contains("note    "), "{said}");
+    assert!(said.contains("too large by itself"), "{said}");
     assert_eq!(report["verdict"], "invalid");
     assert!(report == check(&run, &[unconfirmed]).0);
 }

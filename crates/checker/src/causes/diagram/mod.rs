@@ -78,9 +78,7 @@ pub(super) fn draw(
         transactions::find(ctx, &finding.anomaly, example)
     };
     let order = ((finding.clone(), example.clone(), is_proved), transaction, chain::described(ctx));
-    ctx.ask([ctx.history.shard_of(ctx.key_named(key), example.offset)], &DRAWN, order)
-        .flatten()
-        .next()
+    ctx.ask([ctx.history.shard_of(ctx.key_named(key))], &DRAWN, order).flatten().next()
 }
 
 fn is_failover(finding: &Finding) -> bool {
@@ -89,7 +87,7 @@ fn is_failover(finding: &Finding) -> bool {
 
 /// The example's topic-partition, if this shard has it.
 fn own_key<'e>(ctx: &Context<'_>, example: &'e Example) -> Option<&'e str> {
-    example.key.as_deref().filter(|key| ctx.history.owns_offset(ctx.key_named(key), example.offset))
+    example.key.as_deref().filter(|key| ctx.history.owns(ctx.key_named(key)))
 }
 
 impl Message for Diagram {}

@@ -73,7 +73,7 @@ pub(super) fn find(ctx: &Context<'_>, anomaly: &str, example: &Example) -> Optio
         names::TORN_TRANSACTION | names::G1A => usize::try_from(*example.ops.first()?).ok()?,
         names::EARLY_READ | names::ZOMBIE_WRITE => usize::try_from(*example.ops.get(1)?).ok()?,
         names::HANGING_TRANSACTION => {
-            let owner = ctx.history.shard_of(ctx.key_named(key), example.offset);
+            let owner = ctx.history.shard_of(ctx.key_named(key));
             ctx.ask([owner], &TRANSACTION, example.clone()).flatten().next()?.0
         }
         _ => return None,

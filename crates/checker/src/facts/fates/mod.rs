@@ -32,7 +32,6 @@ use crate::observations::{FinalRead, writes_count};
 use crate::options::Contract;
 use perjury_history::{Acks, KeyId, Kind, MopRef};
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde::{Deserialize, Serialize};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
@@ -106,8 +105,6 @@ pub(crate) struct KeyFates {
     accuses: bool,
     /// The values that nobody read and that are lost or removed, so that nobody ever will.
     gone_unread: FxHashSet<Slot>,
-    /// In a window, the offsets that its page lists only in part.
-    pub(super) offsets: Option<Offsets>,
 }
 
 impl KeyFates {
@@ -116,26 +113,17 @@ impl KeyFates {
         let key = ctx.index.key(self.id);
         let counts_all = ctx.options.contract == Contract::Jepsen;
         key.slots_with(Sign::Unread).filter(move |slot| {
-            key.was_sent(*slot, Kind::Ok)
-                && key.writer(*slot).is_none_or(|row| ctx.history.is_home(row))
-                && (counts_all || !self.gone_unread.contains(slot))
+            key.was_sent(*slot, Kind::Ok) && (counts_all || !self.gone_unread.contains(slot))
         })
     }
 }
 
 /// The offsets of a topic-partition's records.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct Offsets {
+#[derive(Debug, Default)]
+struct Offsets {
     /// By [`Fate`].
     by_fate: [Spans; 4],
     copies: Spans,
-}
-
-impl Offsets {
-    pub(super) fn merge(&mut self, other: Offsets) {
-        self.by_fate.iter_mut().zip(other.by_fate).for_each(|(own, other)| own.merge(other));
-        self.copies.merge(other.copies);
-    }
 }
 
 impl From<Offsets> for FateOffsets {
@@ -277,8 +265,7 @@ impl Log<'_> {
         let mut page = Page::default();
         page.fates.acknowledged = irregular.recreated;
         page.fates.undetermined = irregular.recreated;
-        let history = self.ctx.history;
-        for record in self.unique_records().filter(|record| history.is_home(record.writer)) {
+        for record in self.unique_records() {
             let fate = self.fate(record, self.is_there(record));
             self.enter(&mut page, record, fate, self.key.was_polled(record.slot));
             if fate == Fate::Present && self.seen.is_ambiguous(record.slot) {
@@ -296,7 +283,7 @@ impl Log<'_> {
             let attempts = irregular.attempts.get(&records[0].slot).copied().unwrap_or(0);
             self.account_shared(&mut page, records, attempts);
         }
-        page.close(self.id, self.name.clone(), history.window().is_some())
+        page.close(self.id, self.name.clone())
     }
 
     /// The acknowledged records whose value identifies them: in the order of offsets, and then those without one.
@@ -478,10 +465,9 @@ impl Page {
         }
     }
 
-    fn close(self, id: KeyId, key: String, is_of_window: bool) -> KeyFates {
+    fn close(self, id: KeyId, key: String) -> KeyFates {
         let Page { accuses, fates, offsets, lost, duplicated, gone_unread } = self;
-        let all = is_of_window.then(|| offsets.clone());
         let ledger = PartitionLedger { key, fates, offsets: offsets.into() };
-        KeyFates { id, accuses, ledger, lost, duplicated, gone_unread, offsets: all }
+        KeyFates { id, accuses, ledger, lost, duplicated, gone_unread }
     }
 }

@@ -33,9 +33,6 @@ pub(super) fn complete<'h>(
     par::for_each_mut(&mut keys, threads, |key| {
         key.finish(|row| proved.contains_key(&(row as usize)))
     });
-    if let Some(window) = history.window() {
-        keys[window.all.key.index()].keep_to(|row| history.is_home(row));
-    }
     Index { history, keys, own: own(history), named: named(history), proved, shows_uncommitted }
 }
 
@@ -181,7 +178,7 @@ fn prove(
     let to = |(Row(row), _): &(Row, Row)| {
         let commits =
             history.says_at(*row, Field::Offsets) || history.says_at(*row, Field::Derived);
-        if commits { EVERYONE } else { history.other_keys_at(*row) }
+        if commits { EVERYONE } else { history.shards_at(*row) }
     };
     let own = proofs.into_iter().map(|(row, read)| (Row(row), Row(read))).collect();
     least(

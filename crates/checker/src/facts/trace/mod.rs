@@ -62,10 +62,6 @@ pub(crate) fn traces(
     if traces.all.is_empty() {
         return BTreeMap::new();
     }
-    if let Some(window) = history.window() {
-        window.refuse("the specification has to see all of it");
-        return BTreeMap::new();
-    }
     let (mut producers, mut consumers) = (Producers::new(&traces), Consumers::new(ctx));
     for row in history.client_ops(|_| true, |_| true) {
         if history.kind(row) != Kind::Invoke || history.pair(row).is_none() {

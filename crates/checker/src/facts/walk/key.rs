@@ -66,8 +66,6 @@ pub(super) struct KeyState {
     pub(super) reach: Reach,
     /// The last operation that showed an offset, and the highest offset that it showed.
     pub(super) shown: (u32, i64),
-    /// Whether the operation in progress [counts here](Recording::is_home).
-    pub(super) is_home: bool,
 }
 
 impl KeyState {
@@ -86,7 +84,6 @@ impl KeyState {
             disordered: NONE,
             reach: Reach::default(),
             shown: (NONE, 0),
-            is_home: true,
         }
     }
 

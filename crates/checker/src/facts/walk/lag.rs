@@ -109,9 +109,9 @@ impl Polls {
         *self = Polls { count: self.count + 1, last: time };
     }
 
-    /// From now on the process knows a key up to this offset; -1 means the beginning. Unless that `counts`, another window measures its lag.
-    pub(super) fn follow(self, offset: i64, counts: bool) -> Followed {
-        Followed { offset, since: if counts { self.count } else { u32::MAX } }
+    /// From now on the process knows a key up to this offset; -1 means the beginning.
+    pub(super) fn follow(self, offset: i64) -> Followed {
+        Followed { offset, since: self.count }
     }
 }
 
@@ -166,7 +166,7 @@ mod tests {
     fn lag_is_felt_at_the_last_poll_before_the_offset_changes() {
         let (mut reach, mut polls) = (Reach::default(), Polls::default());
         let mut longest = Longest::default();
-        let begun = polls.follow(-1, true);
+        let begun = polls.follow(-1);
         reach.show(0, 100);
         polls.add(150);
         reach.show(1, 200);
@@ -174,7 +174,7 @@ mod tests {
         longest.end(begun, polls, &reach, (1, KeyId(0)));
         let lag = Lag { ns: 300, time: 400, process: 1, key: KeyId(0) };
         assert_eq!(longest.0, Some(lag));
-        let raised = polls.follow(1, true);
+        let raised = polls.follow(1);
         polls.add(900);
         longest.end(raised, polls, &reach, (1, KeyId(0)));
         assert_eq!(longest.0, Some(lag));

@@ -90,9 +90,6 @@ pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk>
             state.retire(*process);
             ends = rest;
         }
-        if index.history.window().is_some() {
-            state.enter_window(i);
-        }
         state.row(small(i), i);
     }
     ends.iter().for_each(|(_, process)| state.retire(*process));
@@ -102,20 +99,6 @@ pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk>
 impl Shard<'_, '_> {
     fn local(&self, key: KeyId) -> Option<usize> {
         self.mine.place(key)
-    }
-
-    /// Notes whether the operation counts in this window, and forgets what no longer holds of its process.
-    #[inline(never)]
-    fn enter_window(&mut self, i: usize) {
-        let history = self.history;
-        self.keys.iter_mut().for_each(|state| state.is_home = history.is_home(i));
-        if let Some(process @ Process::Client(number)) = history.process(i)
-            && history.is_after_gap(i)
-        {
-            self.retire(process);
-            self.clients
-                .insert(number, Client { came: true, ..self.spare.pop().unwrap_or_default() });
-        }
     }
 
     fn row(&mut self, row: u32, i: usize) {
@@ -349,7 +332,7 @@ impl Shard<'_, '_> {
         client.keys.reserve(locals.len().saturating_sub(client.keys.len()));
         for local in locals.into_iter().filter(|_| is_ok && is_assign) {
             let past = client.keys.entry(local).or_default();
-            past.followed = past.followed.or(Some(polls.follow(-1, keys[local as usize].is_home)));
+            past.followed = past.followed.or(Some(polls.follow(-1)));
         }
     }
 
@@ -409,7 +392,7 @@ impl Past {
         let (at, shown) = state.shown;
         if at == row
             && self.followed.is_none_or(|old| old.offset < shown)
-            && let Some(old) = self.followed.replace(polls.follow(shown, state.is_home))
+            && let Some(old) = self.followed.replace(polls.follow(shown))
         {
             lag.end(old, polls, &state.reach, (process, state.id));
         }

@@ -2,7 +2,7 @@
 
 use super::{
     KeyIndex, NONE, ODD, POLLED, SENT_AGAIN, SENT_FAIL, SENT_INFO, SENT_OK, SENT_OPEN,
-    SENT_UNPLACED, Sign, Slot, Totals, some,
+    SENT_UNPLACED, Sign, Slot, some,
 };
 use perjury_history::{Kind, ValueId};
 use rustc_hash::FxHashSet;
@@ -239,19 +239,6 @@ impl KeyIndex {
                 }
             }
         }
-    }
-
-    /// In a window only the values of these sends count. At its edges are records whose sends it lacks.
-    pub(in crate::facts::index) fn keep_to(&mut self, is_home: impl Fn(usize) -> bool) {
-        let mut totals = Totals::default();
-        for slot in self
-            .slots()
-            .filter(|slot| some(self.writers[slot.at()]).is_some_and(|row| is_home(row as usize)))
-        {
-            totals.add(self.was_sent(slot, Kind::Ok), self.first_read(slot).is_some());
-        }
-        self.totals = totals;
-        self.signs[Sign::Unsent as usize].clear();
     }
 
     /// Records that a value is at a place. Places come in ascending order.
