@@ -1,6 +1,5 @@
 //! Blind calibration: audits of embedded clusters with a bug that the audit is not told about, and of correct ones.
 
-use crate::calibrate::expected;
 use perjury_run::Console;
 use perjury_testbed::Bug;
 use serde::{Deserialize, Serialize};
@@ -150,7 +149,7 @@ impl Blind {
                 found.anomalies =
                     card.rows.into_iter().filter_map(|row| Some(row.breach?.anomaly)).collect();
                 found.expected = bug.is_some_and(|bug| {
-                    found.anomalies.iter().any(|name| expected(bug).contains(&name.as_str()))
+                    found.anomalies.iter().any(|name| bug.anomalies().contains(&name.as_str()))
                 });
                 (found.spent_ms, found.cpu_ms) = (card.spent_ms, card.cpu_ms);
                 // An audit that tried nothing must not count as one without a false accusation.

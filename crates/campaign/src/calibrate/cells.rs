@@ -1,7 +1,7 @@
-//! The table that drives the calibration: the conditions under which each bug is tried, and the expected result.
+//! The table that drives the calibration: the conditions under which each bug is tried.
 //!
-//! Workloads and faults come from the testbed's description of each bug. This table adds the run settings that trigger the
-//! bug within a few seconds, and the anomalies that it should cause.
+//! Workloads, faults and the expected result come from the testbed's description of each bug. This table adds the run settings that trigger
+//! the bug within a few seconds.
 
 use perjury_testbed::Bug;
 use perjury_worker::plan::{FaultKind, PlannedFault, Target};
@@ -339,100 +339,6 @@ fn shape(bug: Bug, workload: &str, at_rest: bool) -> Shape {
     }
 }
 
-/// The anomalies that this bug should cause: at least one of them.
-#[must_use]
-pub fn expected(bug: Bug) -> &'static [&'static str] {
-    signs(bug).0
-}
-
-/// The cause that a report should prove for this bug; empty for a narrow bug, which has none of its own.
-#[must_use]
-pub fn cause(bug: Bug) -> &'static str {
-    signs(bug).1
-}
-
-/// Whether a cause is true of this bug: its own, or for a narrow bug that of one which does the same damage in the same way.
-#[must_use]
-pub fn is_cause_of(bug: Bug, name: &str) -> bool {
-    let alike: &[Bug] = match bug {
-        Bug::TruncateBeforeFetch => &[Bug::OffsetReuse],
-        Bug::IsrJoinsBehind => &[Bug::AckBeforeReplication],
-        Bug::RecoverySkipped => &[Bug::BeginningLost],
-        Bug::EarlyRetryDuplicated => &[Bug::DuplicateOnRetry, Bug::SequenceTableLost],
-        Bug::EarlyStableOffset => &[Bug::LsoTooFar],
-        Bug::StaleTransactionState | Bug::SuccessorSkipsMarkers => &[Bug::HangingTransaction],
-        Bug::StaleGroupState => &[Bug::CommitLost, Bug::ZombieCommit],
-        // No other bug hides the commits above the high watermark.
-        Bug::LoadStopsAtWatermark if name == "new-coordinator-behind" => return true,
-        Bug::LoadStopsAtWatermark => &[Bug::CommitLost],
-        _ => &[bug],
-    };
-    alike.iter().any(|other| cause(*other) == name)
-}
-
-/// The signs of each bug: its anomalies, and the name of its cause.
-fn signs(bug: Bug) -> (&'static [&'static str], &'static str) {
-    const LOST: &[&str] = &["lost-write", "lost-tail", "inconsistent-offsets", "truncated-log"];
-    const TORN: &[&str] = &["torn-transaction", "lost-write", "lost-tail", "G1a"];
-    const COMMITS: &[&str] = &["zombie-commit", "commit-regression", "redelivery-outside-window"];
-    match bug {
-        Bug::AckBeforeReplication => (LOST, "acknowledged-early"),
-        Bug::ForgetUnsynced => (LOST, "not-on-disk"),
-        Bug::UncleanFailover => (LOST, "unclean-election"),
-        Bug::DuplicateOnRetry => (&["duplicate"], "retry-appended-again"),
-        Bug::SequenceTableLost => (&["duplicate"], "producers-forgotten"),
-        Bug::ExposeUncommitted => (
-            &["inconsistent-offsets", "truncated-log", "duplicate", "phantom-read"],
-            "served-uncommitted",
-        ),
-        Bug::DivergentLogs => (&["inconsistent-offsets", "lost-write"], "divergent-log-kept"),
-        Bug::OffsetReuse => (&["inconsistent-offsets", "lost-write"], "leader-cut-its-log"),
-        Bug::SequenceWrap => (&LOST[..3], "taken-for-retry"),
-        Bug::StaleLeader => (&["stale-read", "offset-regression"], "deposed-leader-answers"),
-        Bug::ListOffsetsRegression => (&["stale-read", "offset-regression"], "new-leader-behind"),
-        Bug::OffsetsOutsideTxn => {
-            (&["exactly-once-violation", "phantom-commit"], "aborted-position-kept")
-        }
-        Bug::AbortedVisible => (&["G1a"], "aborted-records-served"),
-        Bug::LsoTooFar => (&["G1a", "early-read"], "open-transaction-served"),
-        Bug::TornEndTxn => (TORN, "markers-differ"),
-        Bug::UnorderedEndTxn => (TORN, "late-end-of-transaction"),
-        Bug::FencingIgnored => (&["zombie-write"], "old-producer-accepted"),
-        Bug::CommitLost => (&COMMITS[1..], "commits-lost-with-coordinator"),
-        Bug::CommitRegression => (&COMMITS[1..], "older-commit-answered"),
-        Bug::ZombieCommit => (COMMITS, "old-generation-accepted"),
-        // Commits of the members that were left behind are accepted, too.
-        Bug::DoubleAssignment => (&["double-ownership", "zombie-commit"], "rebalance-did-not-wait"),
-        Bug::SkipAfterRebalance => {
-            (&["skipped-past-commit", "poll-skip", "lost-write"], "commit-taken-for-last")
-        }
-        Bug::SkipOnWakeup => (&["poll-skip", "int-poll-skip"], "waiting-fetch-skips"),
-        Bug::CommitAhead => (&["skipped-past-commit"], "end-of-log-committed"),
-        Bug::EmptyAnswerKept => (&["starved-partition"], "new-records-withheld"),
-        Bug::BeginningLost => (&["lost-head", "lost-write"], "beginning-deleted"),
-        Bug::LogStartTooLow => (&["deleted-record-read"], "beginning-kept"),
-        Bug::LateOffsetForTime => (&["wrong-offset-for-time"], "time-search-passes-over"),
-        // Producers treat a batch without a response as written once a later one is acknowledged.
-        Bug::RequestsOvertake => (&["int-nonmonotonic-send", "lost-write"], "batches-reordered"),
-        Bug::SequenceGap => (&LOST[..2], "missing-batch-accepted"),
-        Bug::BatchCut => (&LOST[..2], "batch-written-in-part"),
-        Bug::CorruptRecord => (&["corrupt-record"], "record-changed-by-leader"),
-        Bug::IndexMixup => (&["int-poll-skip", "poll-skip", "stale-read"], "fetch-begins-too-late"),
-        Bug::CompactionKeepsWrong => {
-            (&["lost-last-value", "lost-write", "lost-tail"], "compaction-kept-older")
-        }
-        Bug::HangingTransaction => (&["hanging-transaction"], "marker-missing"),
-        Bug::TruncateBeforeFetch | Bug::IsrJoinsBehind => (LOST, ""),
-        Bug::RecoverySkipped => (&["lost-head", "lost-write"], ""),
-        Bug::EarlyRetryDuplicated => (&["duplicate"], ""),
-        Bug::EarlyStableOffset => (&["G1a", "early-read"], ""),
-        Bug::StaleTransactionState => (&["hanging-transaction", "lost-write"], ""),
-        Bug::SuccessorSkipsMarkers => (&["hanging-transaction"], ""),
-        Bug::StaleGroupState | Bug::LoadStopsAtWatermark => (COMMITS, ""),
-        _ => (&[], ""),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -465,16 +371,13 @@ mod tests {
                 assert_eq!(cell.schedule(7), cell.schedule(7));
                 assert_eq!(cell.time_scaled(250).time_limit_ms(), cell.time_limit_ms() * 5 / 2);
             }
-            assert!(!expected(bug).is_empty(), "{bug}");
+            assert!(!bug.anomalies().is_empty(), "{bug}");
+            let mut has_own = || matches!(bug.causes()[..], [cause] if causes.insert(cause));
             assert!(
-                if bug.is_narrow() {
-                    cause(bug).is_empty()
-                } else {
-                    !cause(bug).is_empty() && causes.insert(cause(bug))
-                },
+                bug.is_narrow() || has_own(),
                 "{bug} has a cause of its own, unless it is narrow"
             );
-            for name in expected(bug) {
+            for name in bug.anomalies() {
                 assert!(known.contains(name), "{bug}: no anomaly {name}");
             }
         }

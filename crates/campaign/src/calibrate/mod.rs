@@ -27,7 +27,7 @@ mod runner;
 mod summary;
 mod table;
 
-pub use cells::{Cell, Shape, cause, expected, is_cause_of};
+pub use cells::{Cell, Shape};
 pub use design::{Design, DesignError, Scope, Trial};
 pub use detect::{Detection, detect};
 pub use files::{CalibrationError, Calibrations};

@@ -1,6 +1,5 @@
 //! The outcome of one calibration run: a line of `outcomes.jsonl`.
 
-use super::cells::is_cause_of;
 use super::design::Trial;
 use super::detect::{Detection, detect};
 use super::recount::{ledger_differences, recount};
@@ -130,6 +129,6 @@ impl Outcome {
     /// A cause that the report names and that is not true of the bug.
     pub(super) fn wrong_cause(&self) -> Option<&String> {
         let bug = self.bug?;
-        self.causes.iter().find(|named| !is_cause_of(bug, named))
+        self.causes.iter().find(|named| !bug.causes().contains(&named.as_str()))
     }
 }

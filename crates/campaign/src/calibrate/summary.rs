@@ -1,6 +1,6 @@
 //! The summary of a calibration's outcomes.
 
-use super::cells::{Cell, expected, is_cause_of};
+use super::cells::Cell;
 use super::design::{Design, Scope};
 use super::outcome::Outcome;
 use chrono::{DateTime, Utc};
@@ -49,7 +49,7 @@ impl Causes {
     fn of(bug: Bug, found: &[&Outcome]) -> Self {
         let mut all = Causes::default();
         for outcome in found {
-            let is_other = |name: &String| !is_cause_of(bug, name);
+            let is_other = |name: &String| !bug.causes().contains(&name.as_str());
             let count = match outcome.causes.as_slice() {
                 [] => &mut all.open,
                 named if named.iter().any(is_other) => &mut all.wrong,
@@ -400,7 +400,7 @@ fn cell_result(bug: Bug, cell: &Cell, outcomes: &[Outcome]) -> Option<CellResult
 }
 
 fn is_expected(bug: Bug, outcome: &Outcome) -> bool {
-    expected(bug).iter().any(|name| outcome.anomalies.contains_key(*name))
+    bug.anomalies().iter().any(|name| outcome.anomalies.contains_key(*name))
 }
 
 /// In how many of the runs each name occurs.
@@ -424,12 +424,11 @@ fn bug_result(bug: Bug, cells: &[CellResult]) -> Option<BugResult> {
         // On a tie the first wins: it is the most informative.
         if other.1.recall.interval[0] > best.1.recall.interval[0] { other } else { best }
     })?;
-    let expected = expected(bug);
     Some(BugResult {
         bug,
         summary: bug.summary().into(),
         imitates: bug.imitates().into(),
-        expected: expected.iter().map(|&name| name.to_owned()).collect(),
+        expected: bug.anomalies().into_iter().map(str::to_owned).collect(),
         as_expected: own.map(|(_, cell)| cell.as_expected).sum(),
         recall: cell.recall,
         always: cell.recall.found == cell.recall.runs,

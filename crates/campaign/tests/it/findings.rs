@@ -1,7 +1,6 @@
 //! Every bug is one finding, which is led by the anomaly whose promise the bug breaks, and has a diagram of the damage.
 
 use crate::recorded::{RECORDED, Recorded};
-use perjury_campaign::calibrate::cause;
 use perjury_checker::finding::diagram::Mark;
 use perjury_checker::{Judgement, Report};
 use perjury_history::HistoryBuilder;
@@ -77,7 +76,7 @@ fn two_bugs_are_two_findings() {
         let bugs: [Bug; 2] =
             serde_json::from_value(history.header.cluster["bugs"].clone()).unwrap();
         let found = report.findings.iter().map(|finding| finding.signature.as_str());
-        assert_eq!(BTreeSet::from_iter(found), bugs.map(cause).into(), "{name}");
+        assert_eq!(BTreeSet::from_iter(found), bugs.map(|bug| bug.causes()[0]).into(), "{name}");
     }
 }
 

@@ -1,8 +1,6 @@
 //! The stored histories of `tests/recorded`: each shows its bug, and its ledger equals the recount.
 
-use perjury_campaign::calibrate::{
-    Design, cause, expected, is_cause_of, ledger_differences, recount,
-};
+use perjury_campaign::calibrate::{Design, ledger_differences, recount};
 use perjury_checker::ledger::{Fates, Ledger};
 use perjury_checker::{Report, Verdict};
 use perjury_history::{History, formats};
@@ -59,12 +57,12 @@ fn every_bug_has_a_history_that_shows_it_and_its_cause() {
         assert_eq!(history.header.cluster["bugs"], json!([bug]));
         assert_eq!(report.verdict, Verdict::Invalid, "{bug}");
         let shown: Vec<&str> = report.violations().map(|(name, _)| name).collect();
-        assert!(expected(bug).iter().any(|name| shown.contains(name)), "{bug}: {shown:?}");
+        assert!(bug.anomalies().iter().any(|name| shown.contains(name)), "{bug}: {shown:?}");
         let causes: Vec<&str> = report.findings.iter().filter_map(|f| f.cause.as_deref()).collect();
         if bug.is_narrow() {
-            assert!(causes.iter().all(|name| is_cause_of(bug, name)), "{bug}: {causes:?}");
+            assert!(causes.iter().all(|name| bug.causes().contains(name)), "{bug}: {causes:?}");
         } else {
-            assert!(causes.contains(&cause(bug)), "{bug}: {causes:?}");
+            assert!(causes.contains(&bug.causes()[0]), "{bug}: {causes:?}");
         }
     }
 }

@@ -6,6 +6,7 @@ use strum::{EnumMessage, EnumProperty, IntoStaticStr, VariantArray};
 /// A defect that can be switched on in a node. `message` says what it does, `detailed_message` which real bug it imitates;
 /// each of its `workloads` shows it, under each of its `faults` if it needs one, if all that `clients` lists holds.
 /// A bug with a narrow window has the `schedule` that hits it. `replicas` marks one that needs a second replica.
+/// A run with it should show one of its `anomalies`, and may prove its `causes`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[derive(strum::Display, EnumMessage, EnumProperty, IntoStaticStr, VariantArray)]
@@ -23,6 +24,8 @@ pub enum Bug {
         detailed_message = "Kafka 0.8 beta as Jepsen found it: the in-sync set shrank to the leader and acknowledged writes vanished with it"
     )]
     #[strum(props(workloads = "queue", faults = "kill", clients = "acks-all", replicas = true))]
+    #[strum(props(anomalies = "lost-write lost-tail inconsistent-offsets truncated-log"))]
+    #[strum(props(causes = "acknowledged-early"))]
     AckBeforeReplication,
     /// The duplicate and sequence check of idempotent producers is skipped, so a retried batch is
     /// appended again at another offset.
@@ -35,6 +38,7 @@ pub enum Bug {
         detailed_message = "brokers that accept idempotent producers without keeping their sequence numbers (KIP-98 describes the duplicates)"
     )]
     #[strum(props(workloads = "queue", clients = "idempotence"))]
+    #[strum(props(anomalies = "duplicate", causes = "retry-appended-again"))]
     DuplicateOnRetry,
     /// Consumers are served up to the log end instead of the high watermark. After a leader dies,
     /// records that were read vanish or are replaced by others at the same offsets.
@@ -46,6 +50,8 @@ pub enum Bug {
         detailed_message = "Redpanda 21.10.1 as Jepsen found it: clients that disagree about what an offset holds"
     )]
     #[strum(props(workloads = "queue", faults = "kill pause", replicas = true))]
+    #[strum(props(anomalies = "inconsistent-offsets truncated-log duplicate phantom-read"))]
+    #[strum(props(causes = "served-uncommitted"))]
     ExposeUncommitted,
     /// Replicas count a record as synced before `fdatasync`, which happens every 2 s only. A durable
     /// marker keeps the synced length, and a start-up drops what lies beyond it, as a power loss
@@ -61,6 +67,8 @@ pub enum Bug {
         detailed_message = "Kafka's default of acknowledging without fsync when all replicas lose power together; sync calls that do nothing"
     )]
     #[strum(props(workloads = "queue", faults = "kill-all"))]
+    #[strum(props(anomalies = "lost-write lost-tail inconsistent-offsets truncated-log"))]
+    #[strum(props(causes = "not-on-disk"))]
     ForgetUnsynced,
     /// A dead leader's successor is chosen from all live replicas, in sync or not, those that lag
     /// first. What only the in-sync replicas have is truncated away.
@@ -72,6 +80,8 @@ pub enum Bug {
         detailed_message = "Kafka with unclean.leader.election.enable (KIP-106 turned it off by default); Raft without the rule that a leader's log must be up to date"
     )]
     #[strum(props(workloads = "queue", faults = "kill", replicas = true))]
+    #[strum(props(anomalies = "lost-write lost-tail inconsistent-offsets truncated-log"))]
+    #[strum(props(causes = "unclean-election"))]
     UncleanFailover,
     /// A follower does not compare its log with that of a new leader and keeps the tail that the
     /// leader does not have; replicas then hold different records at the same offsets.
@@ -81,6 +91,7 @@ pub enum Bug {
     #[strum(message = "a follower keeps the tail that its new leader does not have")]
     #[strum(detailed_message = "KAFKA-6361 (KIP-279): logs diverge after fast failovers")]
     #[strum(props(workloads = "queue", faults = "kill", replicas = true))]
+    #[strum(props(anomalies = "inconsistent-offsets lost-write", causes = "divergent-log-kept"))]
     DivergentLogs,
     /// A new leader begins at its own high watermark, which lags behind what its predecessor
     /// committed, and gives the offsets behind it to other records.
@@ -94,6 +105,7 @@ pub enum Bug {
         detailed_message = "KAFKA-1211 (KIP-101): truncation to the high watermark loses acknowledged records"
     )]
     #[strum(props(workloads = "queue", faults = "kill"))]
+    #[strum(props(anomalies = "inconsistent-offsets lost-write", causes = "leader-cut-its-log"))]
     OffsetReuse,
     /// A new leader knows nothing of the sequence numbers of idempotent producers, so a batch that was
     /// replicated but not acknowledged when the old leader died is appended again by its retry.
@@ -105,6 +117,7 @@ pub enum Bug {
         detailed_message = "brokers that keep producer state in the leader's memory only, against KIP-98"
     )]
     #[strum(props(workloads = "queue", faults = "kill", clients = "idempotence"))]
+    #[strum(props(anomalies = "duplicate", causes = "producers-forgotten"))]
     SequenceTableLost,
     /// Sequence numbers wrap far too early, at 128: the batch that crosses the end of the ring is taken
     /// for an old one and acknowledged at that one's offset, and is never written.
@@ -117,6 +130,8 @@ pub enum Bug {
         detailed_message = "sequence arithmetic that does not wrap after 2147483647, as KIP-98 requires"
     )]
     #[strum(props(workloads = "queue", clients = "idempotence"))]
+    #[strum(props(anomalies = "lost-write lost-tail inconsistent-offsets"))]
+    #[strum(props(causes = "taken-for-retry"))]
     SequenceWrap,
     /// A leader answers reads without a lease, and a node that was deposed leads on for readers until 2 s
     /// after it heard of that. As brokers before leader epochs were told to clients (KIP-320), it names
@@ -132,6 +147,7 @@ pub enum Bug {
         detailed_message = "Raft's reads without a quorum (section 8 of the Raft paper), for Kafka the zombie leader of KIP-320"
     )]
     #[strum(props(workloads = "list-offsets", faults = "pause isolate-leader", replicas = true))]
+    #[strum(props(anomalies = "stale-read offset-regression", causes = "deposed-leader-answers"))]
     StaleLeader,
     /// Fetches of `read_committed` consumers do not name the aborted transactions, so their records
     /// are handed to the application.
@@ -142,6 +158,7 @@ pub enum Bug {
         detailed_message = "Redpanda 21.10.1 as Jepsen found it: aborted reads; librdkafka's mock cluster does the same"
     )]
     #[strum(props(workloads = "txn fencing exactly-once", clients = "read-committed"))]
+    #[strum(props(anomalies = "G1a", causes = "aborted-records-served"))]
     AbortedVisible,
     /// The last stable offset is the high watermark: `read_committed` consumers get records of
     /// transactions that are still open and may be aborted.
@@ -152,6 +169,7 @@ pub enum Bug {
         detailed_message = "KAFKA-9807: a race lets read_committed consumers read above the last stable offset"
     )]
     #[strum(props(workloads = "txn fencing exactly-once", clients = "read-committed"))]
+    #[strum(props(anomalies = "G1a early-read", causes = "open-transaction-served"))]
     LsoTooFar,
     /// Every third transaction with more than one partition that commits is aborted on the last of
     /// them.
@@ -162,6 +180,8 @@ pub enum Bug {
         detailed_message = "the torn transactions of Jepsen's Bufstream 0.1.0 report (KAFKA-17754)"
     )]
     #[strum(props(workloads = "txn"))]
+    #[strum(props(anomalies = "torn-transaction lost-write lost-tail G1a"))]
+    #[strum(props(causes = "markers-differ"))]
     TornEndTxn,
     /// A delayed EndTxn ends whatever transaction is open when it takes effect. Every fifth EndTxn of a
     /// node loses its connection and takes effect at least 400 ms later, once the producer has an open
@@ -172,6 +192,8 @@ pub enum Bug {
     #[strum(message = "a delayed EndTxn ends the producer's next transaction")]
     #[strum(detailed_message = "KAFKA-17754, closed by the epoch bump of KIP-890")]
     #[strum(props(workloads = "txn"))]
+    #[strum(props(anomalies = "torn-transaction lost-write lost-tail G1a"))]
+    #[strum(props(causes = "late-end-of-transaction"))]
     UnorderedEndTxn,
     /// Two producers with one transactional id both stay valid: InitProducerId does not end the open
     /// transaction, and older epochs are accepted everywhere.
@@ -180,6 +202,7 @@ pub enum Bug {
     #[strum(message = "two producers with one transactional id both stay valid")]
     #[strum(detailed_message = "transactions without the zombie fencing of KIP-98")]
     #[strum(props(workloads = "fencing", faults = "pause"))]
+    #[strum(props(anomalies = "zombie-write", causes = "old-producer-accepted"))]
     FencingIgnored,
     /// OffsetCommit is acknowledged from memory; the committed offsets are gone when another
     /// coordinator takes over.
@@ -190,6 +213,8 @@ pub enum Bug {
         detailed_message = "group coordinators that acknowledge before replication; Redpanda and Kafka both wait for it"
     )]
     #[strum(props(workloads = "group", faults = "kill"))]
+    #[strum(props(anomalies = "commit-regression redelivery-outside-window"))]
+    #[strum(props(causes = "commits-lost-with-coordinator"))]
     CommitLost,
     /// Every second commit of a group's offset for a partition does not reach the coordinator's cache,
     /// so OffsetFetch answers the one before.
@@ -198,6 +223,8 @@ pub enum Bug {
     #[strum(message = "OffsetFetch answers an older commit")]
     #[strum(detailed_message = "KAFKA-5600: a group reload leaves a stale offset cache")]
     #[strum(props(workloads = "group"))]
+    #[strum(props(anomalies = "commit-regression redelivery-outside-window"))]
+    #[strum(props(causes = "older-commit-answered"))]
     CommitRegression,
     /// A rebalance does not wait for the other members: the one that joins gets a generation of its own
     /// with all partitions, and the others are told that all is well and keep theirs.
@@ -209,6 +236,10 @@ pub enum Bug {
         detailed_message = "consumers that miss a rebalance and keep what they own, the case that generations exist for"
     )]
     #[strum(props(workloads = "group", clients = "classic-groups"))]
+    #[strum(props(
+        anomalies = "double-ownership zombie-commit",
+        causes = "rebalance-did-not-wait"
+    ))]
     DoubleAssignment,
     /// In a group's second generation and later OffsetFetch answers one more than was committed, so the
     /// new owner of a partition never sees the record there.
@@ -219,6 +250,8 @@ pub enum Bug {
         detailed_message = "off-by-one handling of committed offsets, which name the next record and not the last one"
     )]
     #[strum(props(workloads = "group"))]
+    #[strum(props(anomalies = "skipped-past-commit poll-skip lost-write"))]
+    #[strum(props(causes = "commit-taken-for-last"))]
     SkipAfterRebalance,
     /// A new leader tells its end offset before its high watermark has caught up with what its
     /// predecessor told.
@@ -231,6 +264,7 @@ pub enum Bug {
         detailed_message = "KAFKA-2334 (KIP-207): the high watermark goes back during a failover"
     )]
     #[strum(props(workloads = "list-offsets", faults = "kill"))]
+    #[strum(props(anomalies = "stale-read offset-regression", causes = "new-leader-behind"))]
     ListOffsetsRegression,
     /// About every 211th record has a bit of its value flipped by the leader, under a valid checksum.
     ///
@@ -240,6 +274,7 @@ pub enum Bug {
         detailed_message = "brokers that rewrite batches (recompression, down-conversion, tiered storage) and damage them"
     )]
     #[strum(props(workloads = "queue"))]
+    #[strum(props(anomalies = "corrupt-record", causes = "record-changed-by-leader"))]
     CorruptRecord,
     /// The offset index is read one entry too far, so a consumer that reads from the middle of a log is
     /// given records behind those that it asked for. Fetches return 16 KiB at most, so that readers
@@ -251,6 +286,8 @@ pub enum Bug {
         detailed_message = "offset indexes that do not fit their segment after a crash, which Kafka's recovery rebuilds"
     )]
     #[strum(props(workloads = "queue"))]
+    #[strum(props(anomalies = "int-poll-skip poll-skip stale-read"))]
+    #[strum(props(causes = "fetch-begins-too-late"))]
     IndexMixup,
     /// Compaction keeps the first value of each key instead of the last.
     ///
@@ -258,6 +295,8 @@ pub enum Bug {
     #[strum(message = "compaction keeps the first value of a key")]
     #[strum(detailed_message = "compaction that orders a key's records wrongly")]
     #[strum(props(workloads = "compacted"))]
+    #[strum(props(anomalies = "lost-last-value lost-write lost-tail"))]
+    #[strum(props(causes = "compaction-kept-older"))]
     CompactionKeepsWrong,
     /// From a producer's fourth transaction on, each gets no marker on one of its partitions: the last
     /// stable offset there stands still until that producer's next marker, and after its last for ever.
@@ -268,6 +307,7 @@ pub enum Bug {
         detailed_message = "KAFKA-9777 and KIP-664: hanging transactions block the last stable offset"
     )]
     #[strum(props(workloads = "txn"))]
+    #[strum(props(anomalies = "hanging-transaction", causes = "marker-missing"))]
     HangingTransaction,
     /// OffsetCommit is accepted from members of older generations and from strangers, so a member that
     /// lost its partitions moves their committed offsets back.
@@ -278,6 +318,8 @@ pub enum Bug {
         detailed_message = "coordinators that do not check generation and member of OffsetCommit"
     )]
     #[strum(props(workloads = "group"))]
+    #[strum(props(anomalies = "zombie-commit commit-regression redelivery-outside-window"))]
+    #[strum(props(causes = "old-generation-accepted"))]
     ZombieCommit,
     /// Offsets that a transaction commits for a group count as soon as they are written, whatever
     /// becomes of the transaction: after an abort the group goes on behind inputs without outputs.
@@ -289,6 +331,8 @@ pub enum Bug {
         detailed_message = "coordinators that apply TxnOffsetCommit on arrival instead of with the commit's marker, against KIP-98 (KAFKA-5247 was about that moment)"
     )]
     #[strum(props(workloads = "exactly-once"))]
+    #[strum(props(anomalies = "exactly-once-violation phantom-commit"))]
+    #[strum(props(causes = "aborted-position-kept"))]
     OffsetsOutsideTxn,
     /// A new leader deletes the first half of its log, which no retention allows, and its followers do as it does.
     ///
@@ -298,6 +342,7 @@ pub enum Bug {
         detailed_message = "segments that are deleted before their time, and logs whose beginning moves in a failover"
     )]
     #[strum(props(workloads = "queue", faults = "kill"))]
+    #[strum(props(anomalies = "lost-head lost-write", causes = "beginning-deleted"))]
     BeginningLost,
     /// A deletion of records is acknowledged, and the last of them is still there to be read.
     ///
@@ -307,6 +352,7 @@ pub enum Bug {
         detailed_message = "servers that delete whole batches or segments and keep no log start offset of their own, against KIP-107"
     )]
     #[strum(props(workloads = "admin"))]
+    #[strum(props(anomalies = "deleted-record-read", causes = "beginning-kept"))]
     LogStartTooLow,
     /// Whoever asks for the first record at or after a time is told a later one.
     ///
@@ -316,6 +362,7 @@ pub enum Bug {
         detailed_message = "time indexes that lack entries after a restart, which Kafka's recovery rebuilds"
     )]
     #[strum(props(workloads = "list-offsets"))]
+    #[strum(props(anomalies = "wrong-offset-for-time", causes = "time-search-passes-over"))]
     LateOffsetForTime,
     /// A consumer that waits for records is answered with the batch that woke it up. Those that came before it, at the same
     /// moment, are never given to it.
@@ -328,6 +375,7 @@ pub enum Bug {
         detailed_message = "long polls that are completed with the event that ends them, against the fetch offset of Kafka's protocol"
     )]
     #[strum(props(workloads = "group"))]
+    #[strum(props(anomalies = "poll-skip int-poll-skip", causes = "waiting-fetch-skips"))]
     SkipOnWakeup,
     /// OffsetCommit stores where the log ends, as the coordinator's replica has it, for the offset that the member names:
     /// the next owner of the partition begins behind records that nobody was given.
@@ -338,6 +386,7 @@ pub enum Bug {
         detailed_message = "brokers that keep a group's position as a cursor and treat all that was sent as acknowledged"
     )]
     #[strum(props(workloads = "group"))]
+    #[strum(props(anomalies = "skipped-past-commit", causes = "end-of-log-committed"))]
     CommitAhead,
     /// A leader remembers for 8 s that there was nothing at an offset and tells that to everybody who asks again, whatever
     /// was written there meanwhile: consumers that have caught up starve.
@@ -348,6 +397,7 @@ pub enum Bug {
         detailed_message = "caches of empty answers, and delayed fetches that new records do not complete"
     )]
     #[strum(props(workloads = "group"))]
+    #[strum(props(anomalies = "starved-partition", causes = "new-records-withheld"))]
     EmptyAnswerKept,
     /// Requests of one connection are worked on side by side, so that a batch can be appended before the one that was sent
     /// before it. Every seventh produce request of a node is 20 ms late.
@@ -358,6 +408,7 @@ pub enum Bug {
         detailed_message = "servers that process the requests of one connection concurrently, where Kafka's protocol keeps their order"
     )]
     #[strum(props(workloads = "queue", clients = "pipelining"))]
+    #[strum(props(anomalies = "int-nonmonotonic-send lost-write", causes = "batches-reordered"))]
     RequestsOvertake,
     /// A batch is taken although the one before it is missing. Every seventh produce request of a node is answered with a
     /// time-out and not written. What clients had sent behind it is, and they conclude that all before it was, too.
@@ -370,6 +421,7 @@ pub enum Bug {
         detailed_message = "brokers that detect duplicates by their sequence numbers, but not gaps, against KIP-98"
     )]
     #[strum(props(workloads = "queue", clients = "idempotence pipelining"))]
+    #[strum(props(anomalies = "lost-write lost-tail", causes = "missing-batch-accepted"))]
     SequenceGap,
     /// Of a batch with more than four records the last one is not written.
     ///
@@ -379,6 +431,7 @@ pub enum Bug {
         detailed_message = "servers that unpack batches and write them record by record, and stop one record too early"
     )]
     #[strum(props(workloads = "queue", clients = "pipelining"))]
+    #[strum(props(anomalies = "lost-write lost-tail", causes = "batch-written-in-part"))]
     BatchCut,
     /// A follower that hears of a new leader truncates its log to its own high watermark, and fetches the rest again.
     /// If that leader dies first, the follower is elected without records that were acknowledged.
@@ -393,6 +446,8 @@ pub enum Bug {
     )]
     #[strum(props(workloads = "queue", faults = "kill", replicas = true))]
     #[strum(props(schedule = "kill leader at 1s for 2500ms; kill at 1s on election for 3s"))]
+    #[strum(props(anomalies = "lost-write lost-tail inconsistent-offsets truncated-log"))]
+    #[strum(props(causes = "leader-cut-its-log"))]
     TruncateBeforeFetch,
     /// For 250 ms after it has proposed a follower for the in-sync set, a leader commits records without it. If the
     /// leader dies then, the controller may elect that follower.
@@ -408,6 +463,8 @@ pub enum Bug {
     #[strum(props(
         schedule = "kill follower at 1s for 1500ms; kill leader at 1s on isr-grow for 2200ms"
     ))]
+    #[strum(props(anomalies = "lost-write lost-tail inconsistent-offsets truncated-log"))]
+    #[strum(props(causes = "acknowledged-early"))]
     IsrJoinsBehind,
     /// A node that is killed while it starts skips the recovery of its logs at the next start. Their time indexes then
     /// make all records look expired, and they are deleted. Clients notice once that node leads.
@@ -423,6 +480,7 @@ pub enum Bug {
     #[strum(props(
         schedule = "kill leader at 1200ms for 1500ms; kill at 1200ms on recovery for 300ms; kill leader at 5500ms for 2200ms"
     ))]
+    #[strum(props(anomalies = "lost-head lost-write", causes = "beginning-deleted"))]
     RecoverySkipped,
     /// A follower that is elected takes writes at once, but knows only the batches below its high watermark until that
     /// has reached the start of its epoch. A retry that arrives before is appended again.
@@ -439,6 +497,7 @@ pub enum Bug {
     #[strum(props(
         schedule = "kill at 1s on lost-ack for 100ms; pause followers at 1s on election for 700ms"
     ))]
+    #[strum(props(anomalies = "duplicate", causes = "retry-appended-again producers-forgotten"))]
     EarlyRetryDuplicated,
     /// A follower that is elected serves `read_committed` consumers as if no transaction were open, until its high
     /// watermark has reached the start of its epoch.
@@ -459,6 +518,7 @@ pub enum Bug {
     #[strum(props(
         schedule = "kill leader at 1s on ack for 100ms; pause followers at 1s on election for 700ms"
     ))]
+    #[strum(props(anomalies = "G1a early-read", causes = "open-transaction-served"))]
     EarlyStableOffset,
     /// A node that coordinates transactions again, without a restart in between, goes on from what it had in memory the
     /// first time.
@@ -472,6 +532,7 @@ pub enum Bug {
     #[strum(props(
         schedule = "pause node:1 at 500ms for 1800ms; kill node:3 at 3500ms for 2200ms"
     ))]
+    #[strum(props(anomalies = "hanging-transaction lost-write", causes = "marker-missing"))]
     StaleTransactionState,
     /// A node that coordinates a group again, without a restart in between, goes on from the members and offsets that
     /// it had in memory the first time.
@@ -485,6 +546,8 @@ pub enum Bug {
     #[strum(props(
         schedule = "pause coordinator at 1500ms for 1800ms; kill coordinator at 5500ms for 2200ms"
     ))]
+    #[strum(props(anomalies = "zombie-commit commit-regression redelivery-outside-window"))]
+    #[strum(props(causes = "commits-lost-with-coordinator old-generation-accepted"))]
     StaleGroupState,
     /// A follower that becomes a group's coordinator loads only what was below its high watermark when it was elected, so the
     /// commits that were acknowledged last are forgotten.
@@ -496,6 +559,8 @@ pub enum Bug {
     )]
     #[strum(props(workloads = "group", faults = "kill", replicas = true))]
     #[strum(props(schedule = "kill at 1s on commit for 2200ms"))]
+    #[strum(props(anomalies = "zombie-commit commit-regression redelivery-outside-window"))]
+    #[strum(props(causes = "commits-lost-with-coordinator new-coordinator-behind"))]
     LoadStopsAtWatermark,
     /// A coordinator that loads a transaction which is decided but not complete never writes its markers.
     ///
@@ -506,5 +571,6 @@ pub enum Bug {
     )]
     #[strum(props(workloads = "txn", faults = "kill"))]
     #[strum(props(schedule = "kill at 1s on end-txn for 2200ms"))]
+    #[strum(props(anomalies = "hanging-transaction", causes = "marker-missing"))]
     SuccessorSkipsMarkers,
 }

@@ -60,10 +60,26 @@ impl Bug {
         self.get_bool("replicas").unwrap_or(false)
     }
 
+    /// The anomalies of which a run with it should show at least one.
+    #[must_use]
+    pub fn anomalies(self) -> Vec<&'static str> {
+        self.listed("anomalies")
+    }
+
+    /// The causes that are true of it: its own, or for a narrow bug those of bugs that do the same damage in the same way.
+    #[must_use]
+    pub fn causes(self) -> Vec<&'static str> {
+        self.listed("causes")
+    }
+
+    fn listed(self, property: &str) -> Vec<&'static str> {
+        self.get_str(property).into_iter().flat_map(|all| all.split(' ')).collect()
+    }
+
     /// Which workload shows it, under which fault, and with which settings of the clients.
     #[must_use]
     pub fn needs(self) -> Needs {
-        let listed = |name: &str| self.get_str(name).into_iter().flat_map(|all| all.split(' '));
+        let listed = |name: &str| self.listed(name).into_iter();
         Needs {
             workloads: listed("workloads").collect(),
             faults: listed("faults").collect(),

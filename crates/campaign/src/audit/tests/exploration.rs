@@ -240,7 +240,7 @@ fn code<'a>(words: impl IntoIterator<Item = &'a str>) -> String {
     Vec::from_iter(words.into_iter().map(|word| format!("`{word}`"))).join(", ")
 }
 
-fn tables() -> [(&'static str, Vec<String>); 4] {
+fn tables() -> [String; 4] {
     let workloads = WORKLOADS.map(|(workload, _)| {
         let api = |api: &Api| {
             format!("{api:?}{}", if api.takes(FaultType::LateRequest) { "" } else { "¹" })
@@ -294,30 +294,40 @@ fn tables() -> [(&'static str, Vec<String>); 4] {
         );
         (!bugs.is_empty()).then(|| format!("`{}` | {bugs}", workload.as_str()))
     });
+    let table = |head: &str, rows: Vec<String>| {
+        let rows = String::from_iter(rows.iter().map(|row| format!("| {row} |\n")));
+        format!("| {head} |\n{}|\n{rows}", "|---".repeat(head.split('|').count()))
+    };
     [
-        ("| workload | requests that are hit |", workloads.into()),
-        ("| faults | switched on in |", faults.collect()),
-        ("| setting | of |", settings.collect()),
-        ("| workload | bugs |", written.collect()),
+        table(
+            "workload | requests that are hit | also in an audit of a library | promises that only some workloads check",
+            workloads.into(),
+        ),
+        table("faults | switched on in | weight", faults.collect()),
+        table("setting | of | values besides the default | only in | only on", settings.collect()),
+        table("workload | bugs", written.collect()),
     ]
 }
 
 #[test]
 fn the_manual_has_all_that_can_vary() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/manual/what-an-audit-varies.md");
-    let page = std::fs::read_to_string(path).unwrap();
-    let mut renewed = page.clone();
-    for (head, rows) in tables() {
-        let head = renewed.find(head).unwrap();
-        let start = head + renewed[head..].find("---|\n").unwrap() + 5;
-        let end = renewed[start - 1..].find("\n\n").map_or(renewed.len(), |at| start + at);
-        renewed.replace_range(
-            start..end,
-            &String::from_iter(rows.iter().map(|row| format!("| {row} |\n"))),
-        );
-    }
-    if renewed != page {
-        std::fs::write(path, renewed).unwrap();
-        panic!("the tables in what-an-audit-varies.md were stale, and are renewed");
+    let [workloads, faults, settings, written] = tables();
+    let page = format!(
+        "# What an audit varies\n\n[An audit](audit.md#how-it-explores) draws from these tables.\n\n\
+         ## Workloads\n\nEvery workload checks durability, duplicates and order. They have their first turns in this order, three at a \
+         time.\n\n{workloads}\n¹ Never late or repeated, since Kafka promises nothing for that.\n\n\
+         ## Faults\n\nEach round switches on some of the faults that are possible, and draws among those by their weights. `error-response`, \
+         `throttle` and `stale-metadata` come only in an audit of a library, or if `--faults` names them.\n\n{faults}\n\
+         ## Settings\n\nMost settings leave their defaults in one of four runs, and those of brokers in one of four clusters. *Later rounds* \
+         are those after every workload has had a turn.\n\n{settings}\n\
+         ## Written schedules\n\nThese were written for [published bugs](findings.md) of Apache Kafka, and for the narrow ones of the embedded \
+         cluster. Each runs once, or twice if its faults did not all come, and together they get at most half of a round. \
+         `--no-written-schedules` leaves them out.\n\n{written}\n\
+         ---\n\nThis page is generated from the code: `cargo xtask test` renews it.\n"
+    );
+    if std::fs::read_to_string(path).unwrap() != page {
+        std::fs::write(path, page).unwrap();
+        panic!("what-an-audit-varies.md was stale, and is written anew");
     }
 }

@@ -149,6 +149,7 @@ impl<'a> Reader<'a> {
         let in_digits = self
             .without_quotations(&own)
             .replace("None of ", "0 of ")
+            .replace("· none of ", "· 0 of ")
             .replace(", twice", ", 2 times");
         let (mut rest, places) = self.places(&in_digits);
         for (pattern, rule) in &*RULES {

@@ -179,7 +179,9 @@ pub(super) fn fields_of(words: &str) -> Option<&'static [&'static str]> {
         _ if words.starts_with("of them already") => return Some(&["lost_after_read"]),
         _ if words.trim_start_matches("of them ") == "duplicated" => return Some(&["duplicated"]),
         _ if words.starts_with("present") => return Some(&["present"]),
-        _ if words.starts_with("removed") => return Some(&["removed"]),
+        _ if words.starts_with("removed") || words.starts_with("compacted") => {
+            return Some(&["removed"]);
+        }
         _ => {}
     }
     let noun = words.trim_start_matches("acknowledged ");
