@@ -6,6 +6,7 @@
 )]
 
 mod audits;
+mod causes;
 mod commands;
 mod consent;
 mod deprecated;

@@ -3,6 +3,8 @@
 use crate::exit::usage;
 use anyhow::Result;
 use bytesize::ByteSize;
+use perjury_platform::memory::resident;
+use perjury_platform::processes::own_program;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -67,8 +69,7 @@ impl MemoryArgs {
         if self.memory.is_none() {
             return Ok(());
         }
-        // The program's file may have been replaced meanwhile.
-        Err(Command::new("/proc/self/exe")
+        Err(Command::new(own_program()?)
             .arg0("perjury")
             .args(std::env::args_os().skip(1))
             .env(PAGED, "1")
@@ -79,11 +80,4 @@ impl MemoryArgs {
 
 pub(crate) fn has_begun_again() -> bool {
     std::env::var_os(PAGED).is_some()
-}
-
-/// How many bytes this process holds in memory.
-fn resident() -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let kib: u64 = status.split_once("VmRSS:")?.1.split_whitespace().next()?.parse().ok()?;
-    Some(kib << 10)
 }

@@ -23,7 +23,7 @@ impl Signals {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
             // A process started with `nohup` must outlive the terminal.
-            hangup: if is_ignored(SignalKind::hangup()) {
+            hangup: if perjury_platform::processes::ignores(SignalKind::hangup().as_raw_value()) {
                 None
             } else {
                 Some(signal(SignalKind::hangup())?)
@@ -74,12 +74,4 @@ pub(crate) fn stop_on_signal(stop: CancellationToken) {
         // Without a listener a signal ends the process anyway, only less gently.
         Err(error) => tracing::warn!(%error, "signals end this command immediately"),
     }
-}
-
-/// Whether this process was started with this signal ignored.
-fn is_ignored(kind: SignalKind) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
-    mask.is_some_and(|mask| mask >> (kind.as_raw_value() - 1) & 1 == 1)
 }

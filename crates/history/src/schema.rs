@@ -2,6 +2,8 @@
 //!
 //! Settings and claims come from their types. Events are described here, since their reader parses straight into columns.
 
+mod descriptions;
+
 use crate::claims::Claim;
 use crate::columns::PROCESS_MAX;
 use crate::config::Configuration;
@@ -14,7 +16,9 @@ use serde_json::{Map, Value, json};
 /// It cannot express what relates lines to each other, such as consecutive indices.
 pub fn json_schema() -> Value {
     let mut definitions = Map::new();
-    for more in [json!({"header": header(), "event": event()}), records()] {
+    let header = with_fields(header(), descriptions::HEADER);
+    let event = with_fields(event(), descriptions::EVENT);
+    for more in [json!({"header": header, "event": event}), records()] {
         definitions.extend(more.as_object().cloned().unwrap_or_default());
     }
     json!({
@@ -57,12 +61,30 @@ fn value_of(functions: &[&str], value: &Value) -> Value {
     when("f", functions, &json!({"properties": {"value": {"anyOf": [{"type": "null"}, value]}}}))
 }
 
+/// Adds the description of each field, also of those whose values are not constrained.
+fn with_fields(mut object: Value, fields: &[(&str, &str)]) -> Value {
+    for (name, description) in fields {
+        object["properties"][name]["description"] = (*description).into();
+    }
+    object
+}
+
+/// Adds the description of each function to the rules for one kind of process.
+fn with_functions(mut rules: Value, functions: &[(&[&str], &str)]) -> Value {
+    let described =
+        |(names, description): &(&[&str], &str)| json!({"enum": names, "description": description});
+    // Any other function is allowed too.
+    rules["properties"]["f"]["anyOf"] =
+        functions.iter().map(described).chain([json!(true)]).collect();
+    rules
+}
+
 fn header() -> Value {
     let claim = |claim: &Claim| {
         (claim.to_string(), json!({"type": "boolean", "description": claim.meaning()}))
     };
     let claims: Map<String, Value> = Claim::ALL.iter().map(claim).collect();
-    let text = |description| json!({"type": ["string", "null"], "description": description});
+    let text = json!({"type": ["string", "null"]});
     let (count, names) =
         (json!({"type": "integer", "minimum": 0}), list(&json!({"type": "string"})));
     json!({
@@ -71,7 +93,6 @@ fn header() -> Value {
             "perjury": {"const": "history"},
             "format": {"type": "string", "pattern": "^[01]\\.[0-9]+$"},
             "claims": {
-                "description": "What the recorder guarantees (true), and what it does not (false).",
                 "type": ["object", "null"],
                 "properties": claims,
             },
@@ -79,9 +100,7 @@ fn header() -> Value {
             "nemesis": names,
             "check_options": names,
             "versions": {"type": "object"},
-            "name": text("The name of the run."),
-            "workload": text("The name of the workload. No verdict depends on it."),
-            "started": text("When the run began, in RFC 3339."),
+            "name": text, "workload": text, "started": text,
             "seed": {"type": ["integer", "null"], "minimum": 0},
             "part": {
                 "type": ["object", "null"],
@@ -121,7 +140,7 @@ fn config() -> Value {
     for name in Configuration::SETTINGS {
         properties.entry(name).or_insert_with(|| json!({"not": {"type": "object"}}));
     }
-    json!({"description": "The settings that decide what is promised.", "type": "object", "properties": properties})
+    json!({"type": "object", "properties": properties})
 }
 
 fn event() -> Value {
@@ -137,14 +156,12 @@ fn event() -> Value {
     json!({
         "required": ["type", "f"],
         "properties": {
-            "index": {"type": "integer", "minimum": 0, "description": "The position, consecutive from 0."},
-            "time": {"type": ["integer", "null"], "description": "Monotonic nanoseconds since the start of the run."},
+            "index": {"type": "integer", "minimum": 0},
+            "time": {"type": ["integer", "null"]},
             "process": {"anyOf": [client, {"enum": ["nemesis", "cluster", null]}]},
             "type": {"enum": ["invoke", "ok", "fail", "info"]},
-            "f": {"type": "string", "description": "The function."},
-            "value": {"description": "The argument or the result."},
+            "f": {"type": "string"},
             "error": {
-                "description": "The client's or Kafka's name of the error: alone, or as the code of an object.",
                 "properties": {"code": name, "message": {"type": ["string", "null"]}},
             },
             "host": name, "group": name, "member": name, "transactional_id": name, "producer": name,
@@ -162,9 +179,9 @@ fn event() -> Value {
         "allOf": [
             value_of(&["send", "poll"], &mops),
             value_of(&["txn"], &json!({"if": list(&named), "then": mops})),
-            {"if": {"properties": {"process": {"not": {"type": "string"}}}}, "then": of_clients()},
-            when("process", &["nemesis"], &of_the_nemesis()),
-            when("process", &["cluster"], &of_the_cluster()),
+            {"if": {"properties": {"process": {"not": {"type": "string"}}}}, "then": with_functions(of_clients(), descriptions::OF_CLIENTS)},
+            when("process", &["nemesis"], &with_functions(of_the_nemesis(), descriptions::OF_THE_NEMESIS)),
+            when("process", &["cluster"], &with_functions(of_the_cluster(), descriptions::OF_THE_CLUSTER)),
         ],
     })
 }

@@ -253,7 +253,7 @@ fn figures(report: &Report, fates: Fates) -> String {
         }
     }
     parts[0] += &phrases::reordered(&fates);
-    let rest = [(fates.removed, "removed legally"), (fates.undetermined, "undetermined")];
+    let rest = [(fates.removed, "compacted or deleted"), (fates.undetermined, "undetermined")];
     let rest = rest.into_iter().filter(|(n, _)| *n > 0);
     parts.extend(rest.map(|(n, what)| format!("{} {what}", words::count(n))));
     format!(

@@ -5,12 +5,14 @@ import { copyText } from "../lib/clipboard";
 import type { Passage } from "./render";
 
 const SHOWN = 10;
+/** Pages in a folder of the manual share this script with the others. */
+const TOP = location.pathname.replace(/(?<=\/manual\/).*/, "");
 
 let loaded: Promise<MiniSearch<Passage>> | undefined;
 
 async function load(): Promise<MiniSearch<Passage>> {
   const index = new MiniSearch<Passage>({ fields: ["heading", "text"], storeFields: ["page", "heading"] });
-  index.addAll((await (await fetch("search.json")).json()) as Passage[]);
+  index.addAll((await (await fetch(`${TOP}search.json`)).json()) as Passage[]);
   return index;
 }
 
@@ -26,7 +28,7 @@ async function results(field: HTMLInputElement): Promise<(Node | string)[]> {
     const found = index.search(field.value, { prefix: true, combineWith: "AND", boost: { heading: 4 } });
     if (found.length === 0 && field.value.trim() !== "") return ["Nothing was found."];
     return found.slice(0, SHOWN).map(({ id, page, heading }) =>
-      Object.assign(document.createElement("a"), { href: id, textContent: page === heading ? page : `${page} › ${heading}` }));
+      Object.assign(document.createElement("a"), { href: TOP + id, textContent: page === heading ? page : `${page} › ${heading}` }));
   } catch {
     loaded = undefined;
     return ["The server does not answer."];

@@ -1,6 +1,6 @@
 // Adds the manual to the built pages, under manual/.
 
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import type { Plugin } from "vite";
 import { passages, render } from "./render.ts";
 
@@ -18,9 +18,9 @@ export function manual(): Plugin {
         this.emitFile({ type: "asset", fileName: `manual/${name}`, source });
       };
       const sources = new Map<string, string>();
-      for (const file of readdirSync("manual")) {
+      for (const file of readdirSync("manual", { recursive: true, encoding: "utf8" })) {
         if (file.endsWith(".md")) sources.set(file, readFileSync(`manual/${file}`, "utf8"));
-        else add(file, readFileSync(`manual/${file}`));
+        else if (statSync(`manual/${file}`).isFile()) add(file, readFileSync(`manual/${file}`));
       }
       const styles = Object.keys(bundle).filter((name) => name.endsWith(".css"));
       add("search.json", JSON.stringify(passages(sources)));

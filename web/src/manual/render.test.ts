@@ -32,3 +32,16 @@ test("the navigation follows the groups of the table of contents", () => {
 test("markup stays text, and no style is inline", () => {
   expect(pages.get("b.html")).not.toMatch(/<script>alert|style=/);
 });
+
+test("a page in a folder reaches the other pages, the script and the styles", () => {
+  const sources = new Map([
+    ["README.md", "# Manual\n\n## Guides\n\n[a](a.md)"],
+    ["a.md", "# A\n\n[c](causes/c.md#harm)"],
+    ["causes/c.md", "# C\n\n[a](../a.md#x) [home](../README.md) [code](../../x.rs)"],
+  ]);
+  const served = render(sources, ["manual.css"]);
+  expect(served.get("a.html")).toContain('<a href="causes/c.html#harm">');
+  const page = served.get("causes/c.html");
+  expect(page).toContain('<a href="../a.html#x">a</a> <a href="../">home</a> <span>code</span>');
+  for (const address of ["../a.html", "../manual.css", "../manual.js"]) expect(page).toContain(`="${address}"`);
+});

@@ -23,17 +23,23 @@ function textOf(tokens: readonly Token[]): string {
   return tokens.map((token) => (token.type === "softbreak" ? " " : token.content)).join("");
 }
 
-/** Where a link leads when the manual is served; null for a file of the repository, which is not served. */
-function target(href: string): string | null {
-  if (href.startsWith("../")) return null;
-  return href.replace(/^[\w-]+\.md(?=#|$)/, (file) => (file === CONTENTS ? "./" : servedName(file)));
+/** Where a link on this page leads when the manual is served; null for a file of the repository, which is not served. */
+function target(href: string, file: string): string | null {
+  const up = toTop(file);
+  if (href.startsWith(`${up}../`)) return null;
+  return href.replace(/^[\w./-]+\.md(?=#|$)/, (path) => (path === up + CONTENTS ? up || "./" : servedName(path)));
 }
 
-function relink(tokens: readonly Token[]): void {
+/** The way from a page to the manual's own folder. */
+function toTop(file: string): string {
+  return "../".repeat(file.split("/").length - 1);
+}
+
+function relink(tokens: readonly Token[], file: string): void {
   let isServed = true;
   for (const token of tokens) {
     if (token.type === "link_open") {
-      const href = target(String(token.attrGet("href")));
+      const href = target(String(token.attrGet("href")), file);
       isServed = href !== null;
       token.attrs = href === null ? null : [["href", href]];
     }
@@ -42,13 +48,13 @@ function relink(tokens: readonly Token[]): void {
 }
 
 /** Parses a page. Its headings get GitHub's anchors, so that the same links work there and here. */
-function parse(source: string): { tokens: Token[]; title: string; sections: Entry[] } {
+function parse(source: string, file = CONTENTS): { tokens: Token[]; title: string; sections: Entry[] } {
   const tokens = markdown.parse(source, {});
   const slugger = new Slugger();
   const sections: Entry[] = [];
   let title = "";
   for (const [at, token] of tokens.entries()) {
-    relink(token.children ?? []);
+    relink(token.children ?? [], file);
     // Wide code and tables scroll, and a keyboard must be able to scroll them.
     if (token.type === "table_open" || token.type === "fence") token.attrSet("tabindex", "0");
     // The policy allows no inline style, in which a column's alignment would come.
@@ -86,9 +92,9 @@ export function passages(sources: ReadonlyMap<string, string>): Passage[] {
   return all;
 }
 
-function list(entries: readonly Entry[], current?: string): string {
+function list(entries: readonly Entry[], current = ""): string {
   const item = ({ href, text }: Entry): string =>
-    `<li><a href="${escape(href)}"${href === current ? ' aria-current="page"' : ""}>${escape(text)}</a></li>`;
+    `<li><a href="${escape(toTop(current) + href)}"${href === current ? ' aria-current="page"' : ""}>${escape(text)}</a></li>`;
   return `<ul>${entries.map(item).join("")}</ul>`;
 }
 
@@ -115,7 +121,8 @@ function navigation(sources: ReadonlyMap<string, string>): Map<string, Entry[]> 
 export function render(sources: ReadonlyMap<string, string>, styles: readonly string[]): Map<string, string> {
   const groups = [...navigation(sources)];
   const page = (name: string, source: string): string => {
-    const { tokens, title, sections } = parse(source);
+    const { tokens, title, sections } = parse(source, name);
+    const up = toTop(name);
     const pages = groups.map(([group, entries]) => `<p>${escape(group)}</p>${list(entries, name)}`);
     return `<!doctype html>
 <html lang="en">
@@ -125,14 +132,14 @@ export function render(sources: ReadonlyMap<string, string>, styles: readonly st
 <meta name="color-scheme" content="light dark">
 <title>${escape(title)} · Perjury</title>
 <link rel="icon" type="image/svg+xml" href="/favicon.svg">
-${styles.map((href) => `<link rel="stylesheet" href="${escape(href)}">`).join("\n")}
+${styles.map((href) => `<link rel="stylesheet" href="${escape(href.startsWith("/") ? href : up + href)}">`).join("\n")}
 <script src="/theme.js"></script>
-<script type="module" src="manual.js"></script>
+<script type="module" src="${up}manual.js"></script>
 </head>
 <body>
 <header class="frame">
 <a class="wordmark" href="/">Perjury</a>
-<nav class="frame-pages" aria-label="Pages"><a href="/">Runs</a><a href="./" aria-current="page">Manual</a><a href="/docs">API</a></nav>
+<nav class="frame-pages" aria-label="Pages"><a href="/">Runs</a><a href="${up || "./"}" aria-current="page">Manual</a><a href="/docs">API</a></nav>
 </header>
 <div class="manual">
 <main><search class="manual-search"><input type="search" aria-label="Search the manual" placeholder="Search the manual"><ul aria-live="polite"></ul></search>

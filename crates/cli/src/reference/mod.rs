@@ -1,19 +1,34 @@
 //! The manual's reference pages, which are generated from the code. A test that finds its page stale writes it anew and fails.
 
 mod anomalies;
+mod causes;
 mod commands;
+mod faults;
+mod history;
+mod limits;
 mod schema;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-fn expect_current(file: &str, title: &str, text: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../web/manual").join(file);
+fn manual() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../web/manual")
+}
+
+/// Writes a page anew if it is stale, and returns whether it was.
+fn renew(file: &str, title: &str, text: &str) -> bool {
+    let path = manual().join(file);
     let origin = "This page is generated from the code: `cargo xtask test` renews it.";
     let page = format!("# {title}\n\n{}\n\n---\n\n{origin}\n", text.trim());
-    if !std::fs::read_to_string(&path).is_ok_and(|known| known == page) {
+    let is_stale = !std::fs::read_to_string(&path).is_ok_and(|known| known == page);
+    if is_stale {
         std::fs::write(&path, page).unwrap();
-        panic!("web/manual/{file} was stale and is written anew: look at the difference");
     }
+    is_stale
+}
+
+fn expect_current(file: &str, title: &str, text: &str) {
+    let is_stale = renew(file, title, text);
+    assert!(!is_stale, "web/manual/{file} was stale and is written anew: look at the difference");
 }
 
 /// A doc comment or help text on one line, with Markdown's signs kept as text outside its code spans.
@@ -52,38 +67,18 @@ fn anomalies() {
 }
 
 #[test]
-fn causes() {
-    use perjury_report::catalogue::{brief, published::Published};
-    let lead = "A finding is named after its cause, if its history proves one. `--known` and `perjury explain` take these names. Causes in \
-                clusters come first, then those in [applications](applications.md).";
-    let link = |name| {
-        Published::of(name).map(|bug| format!("[published]({})", bug.link)).unwrap_or_default()
-    };
-    let rows = brief::all().map(|(name, text)| [format!("`{name}`"), prose(text), link(name)]);
-    expect_current(
-        "causes.md",
-        "Causes",
-        &format!("{lead}\n\n{}", table(["cause", "what happened", "known bug"], rows)),
-    );
+fn faults_and_workloads() {
+    expect_current("faults-and-workloads.md", "Faults, workloads and promises", &faults::page());
 }
 
 #[test]
-fn faults_and_workloads() {
-    let faults = perjury_history::FaultType::described()
-        .map(|(name, text)| [format!("`{name}`"), prose(text)]);
-    let workloads = perjury_run::Workload::ALL
-        .map(|one| one.describe())
-        .map(|one| [format!("`{}`", one.name), prose(one.what), prose(one.needs)]);
-    let promises =
-        perjury_run::Promise::ALL.map(|one| [one.name().to_owned(), prose(one.meaning())]);
-    let text = format!(
-        "## Faults\n\n[Clusters and faults](clusters-and-faults.md#faults) says what each needs.\n\n{}## Workloads\n\n{}## Promises\n\n\
-         These are the rows of [an audit's scorecard](audit.md).\n\n{}",
-        table(["fault", "what happens"], faults),
-        table(["workload", "what clients do", "needs"], workloads),
-        table(["promise", "meaning"], promises)
-    );
-    expect_current("faults-and-workloads.md", "Faults, workloads and promises", &text);
+fn history_fields() {
+    expect_current("history-fields.md", "The fields of a history", &history::page());
+}
+
+#[test]
+fn limits() {
+    expect_current("limits.md", "Limits", &limits::page());
 }
 
 #[test]

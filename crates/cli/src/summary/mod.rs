@@ -150,7 +150,7 @@ fn fates(report: &Report, fates: &Fates) -> Entry {
             0 => some(fates.lost_after_read, " (", " already consumed)"),
             n => format!(" ({})", counted(n, "tombstone")),
         },
-        some(fates.removed, ", ", " removed legally"),
+        some(fates.removed, ", ", " compacted or deleted"),
         some(fates.undetermined, ", ", " undetermined"),
     );
     Entry::new("Ledger", PLAIN).with(&text, PLAIN).first()

@@ -237,14 +237,16 @@ fn audits_find_the_bugs_of_libraries() {
         );
     }
     if kept.is_some() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/manual/clients.md");
-        let page = std::fs::read_to_string(path).unwrap();
-        let (before, rest) = page.split_once("| promise |").unwrap();
-        std::fs::write(
-            path,
-            format!("{before}{}\n\n{}", table(&cards), rest.split_once("\n\n").unwrap().1),
-        )
-        .unwrap();
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/manual/library-audits.md");
+        let lead = "Each column is one audit on the embedded cluster, and names the first cause that broke each promise. Only the causes in \
+                    [Findings](findings.md) are confirmed on Apache Kafka without Perjury; for the others, the driver is not ruled out. That \
+                    page also has bugs of librdkafka and aiokafka that *kept* does not rule out.";
+        let origin = "This page is generated from audits: `PERJURY_AUDITS=STORE cargo xtask slow` renews it.";
+        let page = format!(
+            "# Audits of client libraries\n\n{lead}\n\n{}\n\n---\n\n{origin}\n",
+            table(&cards)
+        );
+        std::fs::write(path, page).unwrap();
     }
 }
 

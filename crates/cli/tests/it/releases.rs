@@ -323,7 +323,7 @@ fn what_a_crashed_run_left_is_cleaned_up_and_a_line_that_is_not_understood_is_re
         let mut entry: Value = serde_json::from_str(written.lines().next().unwrap()).unwrap();
         let mut node = Command::new("sleep").arg("60").spawn().unwrap();
         entry["process"] = json!(ProcessIdentity::of(node.id()).unwrap());
-        entry["boot"] = perjury_cluster::procfs::boot_id().into();
+        entry["boot"] = perjury_platform::processes::boot_id().into();
         fs::write(&journal, format!("{entry}\n")).unwrap();
         let said = stdout(&doctor());
         assert_eq!(node.wait().unwrap().signal(), Some(9), "{said}");

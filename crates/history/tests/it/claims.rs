@@ -90,19 +90,3 @@ fn an_unknown_outcome_stays_unknown_unless_no_broker_can_accept_the_record() {
     }
     assert_eq!(kind("RecordTooLargeException"), Kind::Fail);
 }
-
-#[test]
-fn the_manual_has_every_claim_and_says_which_formats_imply_it() {
-    let manual = include_str!("../../../../web/manual/history-format.md");
-    let table = manual.lines().skip_while(|line| !line.starts_with("| claim |")).skip(2);
-    let table: Vec<&str> = table.take_while(|line| line.starts_with('|')).collect();
-    let formats = ["jepsen-edn", "verifiable"].map(|source| {
-        let text = format!(r#"{{"perjury":"history","format":"1.0","source":"{source}"}}"#);
-        Claims::of(&read(&text).unwrap().header)
-    });
-    let row = |claim: &Claim| {
-        let [native, printed] = formats.map(|claims| if claims.has(*claim) { "yes" } else { "no" });
-        format!("| `{claim}` | {} | {native} | {printed} |", claim.meaning())
-    };
-    assert_eq!(table, Claim::ALL.iter().map(row).collect::<Vec<_>>());
-}

@@ -27,7 +27,7 @@ pub const BRIEF: [(&str, &str); 50] = [
     ),
     ("fetch-begins-too-late", "fetches were answered from a later offset"),
     ("largest-timestamp-misplaced", "the largest timestamp came with the offset of a later record"),
-    ("last-replica-lost-tail", "the last in-sync replica lost data and led again"),
+    ("last-replica-lost-tail", "the last in-sync replica lost data and became leader again"),
     ("late-end-of-transaction", "a late request ended a later transaction"),
     ("late-offset-commit", "an offset commit was accepted after its transaction had ended"),
     ("late-offsets-overwrote", "a late request replaced the offsets of the next transaction"),

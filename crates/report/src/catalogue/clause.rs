@@ -125,8 +125,8 @@ impl Clause {
             Clause::Durability => "durability of acknowledged writes",
             Clause::Once => "one record per send",
             Clause::StableOffsets => "one record per offset",
-            Clause::NoAbortedReads => "the invisibility of failed writes",
-            Clause::NoOwnUncommitted => "the invisibility of uncommitted records",
+            Clause::NoAbortedReads => "the promise that failed writes are never read",
+            Clause::NoOwnUncommitted => "the promise that uncommitted records are not read",
             Clause::PositionBetweenPolls
             | Clause::NoSkipBetweenPolls
             | Clause::PositionWithinPoll => "ordered delivery without gaps",

@@ -18,7 +18,7 @@ const TAG: &str = "hush";
 const SHORT: &str = "--nodes 1 --partitions 1 --concurrency 1 --rate 20 --time-limit 1s --recovery-time-limit 1s --final-time-limit 1s";
 
 /// How a secret, written `*`, is given to the options that take more than a word. `%` is a secret within a shell's words.
-const FORMS: [(&str, &str); 21] = [
+const FORMS: [(&str, &str); 22] = [
     ("client_command", "TOKEN=* sh driver.sh $MODE %"),
     ("X", "basic.auth.user.info=me:*"),
     ("X", "client.id=*"),
@@ -37,6 +37,7 @@ const FORMS: [(&str, &str); 21] = [
     ("state", "file:*"),
     ("value", "{id} *"),
     ("value_of", "a={id} *"),
+    ("header", "a={id} *"),
     ("downstream", "db=*.localhost:9"),
     ("pattern", "([0-9]+)(?:*)?"),
     ("settings", "LICENCE=*"),
