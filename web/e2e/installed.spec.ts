@@ -22,7 +22,8 @@ test("the pages lead to the manual, in which every link and image resolves", asy
   const addresses = await listed.evaluateAll((links) => links.map((link) => (link as HTMLAnchorElement).href));
   const [wanted, found] = [new Set<string>(), new Set<string>()];
   await page.setViewportSize({ width: 390, height: 800 });
-  for (const address of [page.url(), ...addresses]) {
+  const cause = new URL("causes/late-end-of-transaction.html", page.url()).href;
+  for (const address of [page.url(), cause, ...addresses]) {
     expect((await page.goto(address))?.ok(), address).toBe(true);
     await expectNoOverflow(page);
     const ids = await page.locator("[id]").evaluateAll((all) => all.map((one) => `#${encodeURI(one.id)}`));
@@ -30,7 +31,7 @@ test("the pages lead to the manual, in which every link and image resolves", asy
     const links = await page.locator("main a").evaluateAll((all) => all.map((a) => (a as HTMLAnchorElement).href));
     for (const link of links) if (new URL(link).origin === new URL(address).origin) wanted.add(link);
   }
-  for (const file of [...wanted].filter((link) => /\.(yaml|json)$/.test(link))) {
+  for (const file of [...wanted].filter((link) => /\.(yaml|json)$|\/causes\//.test(link))) {
     if ((await page.request.get(file)).ok()) found.add(file);
   }
   expect([...wanted].filter((link) => !found.has(link))).toEqual([]);
@@ -46,6 +47,6 @@ test("the manual needs no session, and is accessible", async ({ page, context })
   await expectAccessibleInBoth(page);
   await page.getByRole("searchbox").fill("advertised.listen");
   const found = page.getByRole("link", { name: "Troubleshooting › The run does not start" });
-  await expect(found).toHaveAttribute("href", "troubleshooting.html#the-run-does-not-start");
+  await expect(found).toHaveAttribute("href", "/manual/troubleshooting.html#the-run-does-not-start");
   await shoot(page, "manual");
 });
