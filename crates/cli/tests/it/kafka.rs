@@ -4,6 +4,9 @@
 use crate::support::{alone, binary, ended, latest, processes_of, stderr};
 use serde_json::Value;
 
+/// Sends outlast an election. When one times out, librdkafka raises its epoch and may write another batch twice (its issue 4953).
+const PATIENT: [&str; 2] = ["--send-timeout", "60s"];
+
 fn run(args: &[&str]) -> Value {
     let _turn = alone();
     let store = tempfile::tempdir().unwrap();
@@ -37,7 +40,7 @@ fn it_keeps_every_acknowledged_record_when_a_leader_is_killed() {
     let load = ["--rate", "100", "--concurrency", "4", "--partitions", "3"];
     // On a busy machine, three virtual machines may not answer enough for a verdict in a short run.
     let mut reports = ["15s", "45s", "90s"].into_iter().map(|limit| {
-        let report = run(&[&fault[..], &load, &["--time-limit", limit]].concat());
+        let report = run(&[&fault[..], &load, &PATIENT, &["--time-limit", limit]].concat());
         assert_ne!(report["verdict"], "invalid", "{report:#}");
         assert_eq!(report["ledger"]["lost"], 0, "{report:#}");
         report
@@ -54,7 +57,7 @@ fn it_keeps_every_acknowledged_record_when_a_leader_is_killed() {
 fn it_keeps_its_promises_when_a_killed_leader_stays_away_beyond_its_session() {
     let load = ["--time-limit", "30s", "--rate", "150", "--concurrency", "6", "--partitions", "1"];
     let faults = ["--nemesis", "kill", "--target", "leader", "--nemesis-interval", "5s"];
-    let report = run(&[&load[..], &faults, &["--fault-duration", "12s"]].concat());
+    let report = run(&[&load[..], &faults, &PATIENT, &["--fault-duration", "12s"]].concat());
     assert_ne!(report["verdict"], "invalid", "{report:#}");
     assert!(report["coverage"]["leader_kills"].as_u64() > Some(0), "{report:#}");
     assert!(report["counts"]["acknowledged"].as_u64() > Some(0), "{report:#}");

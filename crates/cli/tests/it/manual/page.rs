@@ -73,6 +73,8 @@ fn commands(kind: &CodeBlockKind, block: &str) -> impl Iterator<Item = Typed> + 
         CodeBlockKind::Fenced(language) if &**language == "yaml" => {
             all.extend(block.lines().filter_map(|l| Some(Typed::new(l.split_once(" run: ")?.1))));
         }
+        // A ticket is shown as it was written once. Its commands are about that run.
+        CodeBlockKind::Fenced(language) if &**language == "markdown" => {}
         _ => panic!("this block is neither a file nor commands that can be run:\n{block}"),
     }
     all.into_iter()
