@@ -268,7 +268,8 @@ fn after_sigkill_in_the_middle_of_each_kind_of_fault_the_doctor_restores_the_mac
     for kind in possible() {
         let seen = (1..=4).map(|seed| killed_in_the_middle_of(&[(kind, "leader")], seed));
         let unseen: Vec<_> = seen.take_while(Result::is_err).collect();
-        assert!(unseen.len() < 4, "{unseen:#?}");
+        // Without an earlier failover there is no previous leader to name, so that fault has no effect.
+        assert_eq!(unseen.len() == 4, kind == FaultKind::StaleMetadata, "{kind}: {unseen:#?}");
     }
 }
 

@@ -106,13 +106,8 @@ fn python() {
 #[test]
 #[ignore = "needs PostgreSQL: cargo xtask applications"]
 fn avro_into_postgresql() {
-    let guide = std::fs::read_to_string(
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(crate::manual::APPLICATIONS),
-    )
-    .unwrap();
-    let (_, rest) = guide.split_once("```sh\n").unwrap();
     let script =
-        rest.split_once("\n```").unwrap().0.replace("perjury app", "\"$0\" app --no-confirm");
+        crate::manual::commands_for_postgresql().replace("perjury app", "\"$0\" app --no-confirm");
     let (_turn, home) = (alone(), tempfile::tempdir().unwrap());
     for (mode, code, words) in [
         (" two ", 1, "Store the position in the same transaction"),

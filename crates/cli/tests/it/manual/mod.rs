@@ -30,13 +30,24 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
 }
 
+/// The commands of the applications' guide that need a database server. They have a test of their own.
+pub(crate) fn commands_for_postgresql() -> String {
+    let guide = std::fs::read_to_string(root().join(APPLICATIONS)).unwrap();
+    let (_, rest) = guide.split_once("```sh\n").unwrap();
+    rest.split_once("\n```").unwrap().0.to_owned()
+}
+
 /// Does what a page says, from top to bottom. If a command shows something else, the last run before it is tried again.
 pub(crate) fn follow(path: &str) {
     follow_some(path, |_| true);
 }
 
 fn follow_some(path: &str, is_entered: impl Fn(&Typed) -> bool) {
-    let page = Page::parse(&std::fs::read_to_string(root().join(path)).unwrap());
+    let mut text = std::fs::read_to_string(root().join(path)).unwrap();
+    if path == APPLICATIONS {
+        text = text.replace(&format!("```sh\n{}\n```", commands_for_postgresql()), "");
+    }
+    let page = Page::parse(&text);
     for mention in &page.mentions {
         let words: Vec<&str> = mention.split_whitespace().skip(1).chain(["--help"]).collect();
         let help = perjury(&words);
