@@ -30,6 +30,22 @@ pub struct KafkaStorage {
     pub has_several_dirs: bool,
 }
 
+impl KafkaStorage {
+    /// Why no log directory may fail and no replica may move to another, if that is so.
+    #[must_use]
+    pub fn keeps_logs_in_place(self) -> Option<&'static str> {
+        if self.is_tiered {
+            // The segment would be lost by the plugin, which is only one of Kafka's test fixtures, and not by the broker.
+            Some(
+                "Kafka's LocalTieredStorage reports a segment as copied if its files have moved away: leave out --tiered-storage",
+            )
+        } else {
+            (!self.has_several_dirs)
+                .then_some("a broker needs another log directory: give --log-dirs 2")
+        }
+    }
+}
+
 impl NodeCapabilities {
     /// Those of the embedded cluster's nodes.
     pub const EMBEDDED: Self = Self {
@@ -53,8 +69,10 @@ impl NodeCapabilities {
             _ if is_of_files && self.kafka.is_none() => {
                 "Perjury knows only Apache Kafka's files: give --cluster kafka"
             }
-            _ if fault == FaultKind::LogDirFailure && !storage.has_several_dirs => {
-                "a broker ends with its only log directory: give --log-dirs 2"
+            _ if fault == FaultKind::LogDirFailure
+                && let Some(why) = storage.keeps_logs_in_place() =>
+            {
+                why
             }
             _ if is_of_tiers && storage.is_tiered => return Ok(()),
             _ if is_of_tiers && self.kafka.is_some() => {

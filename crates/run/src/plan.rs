@@ -446,9 +446,10 @@ impl RunPlan {
                     "the embedded cluster does not move replicas; give --cluster kafka"
                 }
                 Action::Maintenance(Maintenance::MoveLogDir)
-                    if self.cluster.storage().is_some_and(|one| !one.has_several_dirs) =>
+                    if let Some(why) =
+                        self.cluster.storage().and_then(|one| one.keeps_logs_in_place()) =>
                 {
-                    "give --log-dirs 2"
+                    why
                 }
                 Action::Maintenance(_) if self.cluster.outlives_runs() && !self.cluster.own => {
                     "Perjury did not start this cluster; give --i-own-this-cluster if you are allowed to change it"

@@ -32,7 +32,7 @@ impl ClusterPlan {
                     .is_ok()
             }
             Action::Maintenance(what) => {
-                what != Maintenance::MoveLogDir || storage.has_several_dirs
+                what != Maintenance::MoveLogDir || storage.keeps_logs_in_place().is_none()
             }
         })
     }
@@ -83,12 +83,32 @@ mod tests {
     }
 
     #[test]
+    fn logs_stay_in_place_under_the_plugin_that_would_lose_their_segments() {
+        use perjury_history::Maintenance;
+        use perjury_worker::plan::{Action, FaultKind};
+        for is_tiered in [false, true] {
+            let settings = format!("cluster = 'kafka'\nlog_dirs = 2\ntiered_storage = {is_tiered}");
+            let cluster = plan(&settings).unwrap().cluster;
+            for action in [
+                Action::Fault(FaultKind::LogDirFailure),
+                Action::Maintenance(Maintenance::MoveLogDir),
+            ] {
+                assert_eq!(cluster.has_storage_for(action), !is_tiered, "{action}");
+            }
+        }
+    }
+
+    #[test]
     fn what_a_cluster_lacks_is_refused_with_the_option_that_helps() {
         for (settings, hint) in [
             ("tiered_storage = true", "the embedded cluster has no tiered storage"),
             ("log_dirs = 2", "the embedded cluster has no log directories"),
             ("cluster = 'kafka'\nlog_dirs = 0", "between 1 and 8"),
             ("cluster = 'kafka'\nnemesis = ['move-log-dir']", "--log-dirs 2"),
+            (
+                "cluster = 'kafka'\nnemesis = ['move-log-dir']\nlog_dirs = 2\ntiered_storage = true",
+                "LocalTieredStorage",
+            ),
             (
                 "cluster = 'kafka'\ntopic_set = { 'remote.storage.enable' = true }",
                 "--tiered-storage",

@@ -270,22 +270,30 @@ fn producers_are_fenced_beyond_their_last_epoch() {
 
 #[test]
 #[ignore = "starts Apache Kafka: needs java and mvn"]
-fn varied_records_are_read_back_from_remote_storage_on_brokers_with_two_log_directories() {
+fn varied_records_are_read_back_from_remote_storage() {
     let schedule = [
         "store-outage leader at 8s for 3s",
-        "move-log-dir at 12s for 1s",
         "alter-topic at 14s for 1s",
         "alter-broker at 15s for 1s",
-        "log-dir-failure leader at 17s for 7s",
     ];
-    let mut args =
-        vec!["--tiered-storage", "--varied-records", "--log-dirs", "2", "--partitions", "2"];
+    varied_records_survive(&["--tiered-storage"], &schedule);
+}
+
+#[test]
+#[ignore = "starts Apache Kafka: needs java and mvn"]
+fn varied_records_survive_a_move_and_the_failure_of_a_log_directory() {
+    let schedule = ["move-log-dir at 12s for 1s", "log-dir-failure leader at 17s for 7s"];
+    varied_records_survive(&["--log-dirs", "2"], &schedule);
+}
+
+fn varied_records_survive(storage: &[&str], schedule: &[&str]) {
+    let mut args = [storage, &["--varied-records", "--partitions", "2"]].concat();
     args.extend(["--rate", "60", "-c", "4", "--time-limit", "45s", "--send-timeout", "30s"]);
     args.extend(schedule.iter().flat_map(|fault| ["--schedule", fault]));
     let report = run(&args);
     assert_eq!(
         (&report["verdict"], &report["coverage"]["faults_witnessed"]),
-        (&"valid".into(), &5.into()),
+        (&"valid".into(), &schedule.len().into()),
         "{report:#}"
     );
 }
