@@ -146,7 +146,7 @@ fn every_workload_does_its_work_under_prefixed_acls() {
     let (report, said) = completed(store, &format!("{alice} -c 2 --time-limit 3s"));
     assert!(
         said.contains("does not report the settings")
-            && report["notes"].to_string().contains("are not known"),
+            && report["notes"].to_string().contains("allow DescribeConfigs"),
         "{said}"
     );
     assert_eq!(report["contract"]["config"]["min_insync_replicas"], Value::Null);
