@@ -110,6 +110,10 @@ impl<'a> Fixture<'a> {
                 .map(|(name, address)| (name.to_owned(), address.to_owned()))
                 .collect(),
         };
+        let mut broker =
+            Security::default().connect(&places.bootstrap, deadline()).await.map_err(harness)?;
+        // A coordinator that is still loading would be a fault that no trial has asked for.
+        broker.wait_for_coordinator(deadline()).await.map_err(harness)?;
         std::fs::create_dir(&places.dir).map_err(harness)?;
         if let Some(reset) = &plan.reset {
             places.output(plan, reset, RESET).await.map_err(|why| trouble::reset_failed(&why))?;
@@ -121,10 +125,7 @@ impl<'a> Fixture<'a> {
         Ok(Fixture {
             cx,
             log: Arc::clone(log),
-            broker: Security::default()
-                .connect(&places.bootstrap, deadline())
-                .await
-                .map_err(harness)?,
+            broker,
             output: LogCapture::new(node, logs, driver.events().clone()).masking_environment(),
             feeder: Feeder::start(plan, &cx.feed, &places, log).await.map_err(harness)?,
             reader: Reader::start(cx, places.clone()).await.map_err(harness)?,

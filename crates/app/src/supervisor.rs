@@ -57,6 +57,8 @@ impl Fixture<'_> {
         };
         let old = self.processes.remove(at);
         if !old.has_ended() {
+            // On a busy machine the kill comes a while after its row.
+            old.tap.stop();
             self.note(Entry::Struck { process, strike: Strike::Kill });
         }
         let instance = old.instance;

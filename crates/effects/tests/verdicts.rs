@@ -307,6 +307,14 @@ fn a_commit_after_a_held_call_has_timed_out_is_no_early_commit() {
     assert_eq!(report.findings[0].cause.as_deref(), Some("failed-call-ignored"));
 }
 
+/// The application commits one more than its position while it idles, and once more between the row of its kill and its end. The history is unedited.
+#[test]
+fn a_commit_beyond_the_end_keeps_its_cause_when_it_races_the_kill() {
+    let (header, rows) = recorded(include_str!("one-ahead.jsonl"));
+    let report = check(&history(header, rows));
+    assert_eq!(report.findings[0].cause.as_deref(), Some("commit-beyond-end"));
+}
+
 /// `perjury app --run 'python consumer.py no-flush' --input orders --effects topic:invoices --records 20 --no-confirm --at delay-commit@1
 /// --at hold-produce:invoices@1`, unedited.
 #[test]

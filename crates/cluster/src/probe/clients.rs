@@ -40,6 +40,30 @@ impl Connection {
         Ok(all.collect())
     }
 
+    /// Waits until this broker, the only one of a new cluster, answers for every group. Its first question makes it create the offsets topic.
+    ///
+    /// # Errors
+    /// The last refusal before the `deadline`, or the first error of another kind.
+    pub async fn wait_for_coordinator(&mut self, deadline: Instant) -> Result<(), ProbeError> {
+        const PAUSE: Duration = Duration::from_millis(20);
+        // Each partition of that topic is loaded by itself, so several groups are asked for.
+        for group in ('a'..='z').map(|letter| format!("perjury-{letter}")) {
+            loop {
+                let answer = match self.group_coordinator(&group, deadline).await {
+                    Ok(_) => self.committed(&group, deadline).await,
+                    Err(error) => Err(error),
+                };
+                match answer {
+                    Ok(_) => break,
+                    Err(ProbeError::Refused { .. }) if Instant::now() + 2 * PAUSE < deadline => {}
+                    Err(error) => return Err(error),
+                }
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+        Ok(())
+    }
+
     /// Deletes a group without members that this broker coordinates, with its offsets.
     ///
     /// # Errors

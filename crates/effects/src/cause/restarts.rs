@@ -110,7 +110,10 @@ impl<'t> Case<'t> {
         let Input { partition, .. } = self.record;
         let mut later = trial.inputs.get(fed..)?.iter();
         let end = later.find(|one| one.partition == *partition)?.offset;
-        (commit.at < reached && offset > end).then(|| Cause {
+        // The records came only when this process was gone, so a commit on its way out counts too.
+        let has_idled =
+            trial.exchanges.iter().any(|one| one.process == commit.process && one.at < reached);
+        (has_idled && offset > end).then(|| Cause {
             name: "commit-beyond-end",
             why: format!("It committed offset {offset} while {partition} ended at {end}.{}", self.resumed()),
             remedy: "Commit the offset of the last record that you processed plus one, and no more.",
