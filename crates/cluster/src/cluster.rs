@@ -41,6 +41,7 @@ const CREATE_LIMIT: Duration = Duration::from_secs(10);
 const APPEAR_LIMIT: Duration = Duration::from_secs(3);
 /// Kafka's error code NOT_CONTROLLER.
 const NOT_CONTROLLER: i16 = 41;
+const TOPIC_ALREADY_EXISTS: i16 = 36;
 
 /// How a cluster is watched.
 #[derive(Clone)]
@@ -437,6 +438,7 @@ impl Cluster {
         let mut nodes = self.driver.nodes();
         nodes.sort_by_key(|node| (Some(*node) != controller, *node));
         let mut last = ProbeError::timeout("the cluster", "the creation of a topic");
+        let mut is_unanswered = false;
         for node in nodes {
             let Some(address) = self.driver.address(node) else { continue };
             let left = deadline.saturating_duration_since(Instant::now());
@@ -451,7 +453,11 @@ impl Cluster {
                         self.driver.events().emit(Some(node), Observation::Quirk { finding });
                         return Ok(());
                     }
-                    last = error;
+                    (last, is_unanswered) = (error, true);
+                }
+                // A slow controller has carried out the earlier request after all.
+                Err(ProbeError::Refused { code: TOPIC_ALREADY_EXISTS, .. }) if is_unanswered => {
+                    return Ok(());
                 }
                 Err(error @ ProbeError::Refused { code, .. }) if code != NOT_CONTROLLER => {
                     return Err(error);

@@ -1,13 +1,16 @@
 //! Faults on real processes, and what their witnesses saw.
 
 use crate::support::{LONG, Rig, eventually};
-use perjury_cluster::probe::NewTopic;
+use perjury_cluster::probe::{KafkaProbe, MetadataProbe, NewTopic, ProbeError};
 use perjury_cluster::{
-    Driver, DriverError, FaultKind, FaultWitness, NodeId, Observation, PortState, Target,
-    TopicError, undo,
+    Cluster, ClusterMetadata, ClusterOptions, Driver, DriverError, FaultKind, FaultWitness, NodeId,
+    Observation, PortState, Target, TopicError, undo,
 };
 use perjury_history::note::LeaderChange;
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 async fn inject(rig: &Rig, fault: FaultKind, node: i32) -> FaultWitness {
     let mut results = rig.cluster.inject(fault, &[NodeId(node)]).await;
@@ -183,6 +186,48 @@ async fn topics_are_created_and_confirmed_by_every_node() {
     assert!(matches!(again, TopicError::Create { .. }), "{again}");
     assert!(again.to_string().contains("36"), "{again}");
     eventually("the watch sees the topic", || rig.cluster.metadata().partitions.len() == 4).await;
+    rig.cluster.shutdown().await;
+}
+
+/// Its first request for a topic times out, and takes effect just before the second.
+struct Slow {
+    probe: KafkaProbe,
+    has_asked: AtomicBool,
+}
+
+#[async_trait::async_trait]
+impl MetadataProbe for Slow {
+    async fn metadata(&self, address: &str) -> Result<ClusterMetadata, ProbeError> {
+        self.probe.metadata(address).await
+    }
+
+    async fn create_topic(
+        &self,
+        address: &str,
+        topic: &NewTopic,
+        limit: Duration,
+    ) -> Result<(), ProbeError> {
+        if !self.has_asked.swap(true, Ordering::Relaxed) {
+            return Err(ProbeError::Timeout { address: address.into(), what: "CreateTopics" });
+        }
+        self.probe.create_topic(address, topic, limit).await.unwrap();
+        self.probe.create_topic(address, topic, limit).await
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_that_a_timed_out_request_has_created_is_no_error() {
+    let rig = formed(&[]).await;
+    let probe = Arc::new(Slow { probe: KafkaProbe::new(LONG), has_asked: false.into() });
+    let slow =
+        Cluster::new(rig.driver.clone(), ClusterOptions { probe, ..ClusterOptions::default() });
+    let topic = NewTopic {
+        name: "orders".into(),
+        partitions: 2,
+        replication_factor: 3,
+        configs: BTreeMap::new(),
+    };
+    slow.create_topic(&topic, LONG).await.unwrap();
     rig.cluster.shutdown().await;
 }
 
