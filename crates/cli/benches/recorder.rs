@@ -125,6 +125,7 @@ async fn shared(
         transactions: false,
         destructive_admin: false,
         producer_epoch: None,
+        first_offset: None,
         transaction_mix: perjury_worker::plan::TransactionMix::default(),
         time_limit_ms: 60_000,
         recovery_limit_ms: 10_000,

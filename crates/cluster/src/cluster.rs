@@ -102,6 +102,14 @@ pub enum TopicError {
         /// The partitions asked for.
         partitions: i32,
     },
+    /// It does not begin at the offset that was asked for.
+    #[error("topic {topic} cannot begin at --first-offset: {why}")]
+    FirstOffset {
+        /// The topic.
+        topic: String,
+        /// The reason.
+        why: String,
+    },
 }
 
 /// A cluster under supervision.

@@ -36,6 +36,7 @@ mod engine;
 mod error;
 mod events;
 mod fault;
+mod first_offsets;
 mod formation;
 mod forming;
 mod helper;

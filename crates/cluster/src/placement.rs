@@ -33,7 +33,7 @@ pub struct KafkaStorage {
 impl KafkaStorage {
     /// Why no log directory may fail and no replica may move to another, if that is so.
     #[must_use]
-    pub fn keeps_logs_in_place(self) -> Option<&'static str> {
+    pub fn why_logs_stay_in_place(self) -> Option<&'static str> {
         if self.is_tiered {
             // The segment would be lost by the plugin, which is only one of Kafka's test fixtures, and not by the broker.
             Some(
@@ -70,7 +70,7 @@ impl NodeCapabilities {
                 "Perjury knows only Apache Kafka's files: give --cluster kafka"
             }
             _ if fault == FaultKind::LogDirFailure
-                && let Some(why) = storage.keeps_logs_in_place() =>
+                && let Some(why) = storage.why_logs_stay_in_place() =>
             {
                 why
             }

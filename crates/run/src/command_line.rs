@@ -130,6 +130,7 @@ fn settings_of(plan: &RunPlan) -> Settings {
         member_size: client.member_size,
         destructive_admin: Some(worker.destructive_admin),
         producer_epoch: worker.producer_epoch,
+        first_offset: worker.first_offset,
         budget: Some(plan.budgets.iter().map(budget).collect()),
         partitions: topic.sets(Inherited::Partitions).then_some(topic.partitions),
         like_topic: topic.like.clone(),

@@ -450,7 +450,10 @@ async fn create_topics(
     const LIMIT: Duration = Duration::from_secs(30);
     for topic in plan.worker.workload.topics(&plan.worker) {
         let request = topic.request();
-        let created = cluster.create_topic(&request, LIMIT).await;
+        let created = match plan.worker.first_offset {
+            Some(offset) => cluster.create_topic_at(&request, offset, LIMIT).await,
+            None => cluster.create_topic(&request, LIMIT).await,
+        };
         if let Err(TopicError::Create { source, .. }) = &created
             && let Some(plainer) = attached::plainer(&request, &plan.worker.topic, source)
         {

@@ -418,6 +418,7 @@ impl RunPlan {
         self.validate_maintenance()?;
         self.validate_tiers()?;
         self.validate_producer_epoch()?;
+        self.validate_first_offset()?;
         self.worker.validate()
     }
 
@@ -447,7 +448,7 @@ impl RunPlan {
                 }
                 Action::Maintenance(Maintenance::MoveLogDir)
                     if let Some(why) =
-                        self.cluster.storage().and_then(|one| one.keeps_logs_in_place()) =>
+                        self.cluster.storage().and_then(|one| one.why_logs_stay_in_place()) =>
                 {
                     why
                 }

@@ -171,6 +171,7 @@ impl Settings {
             transactions: self.transactions == Some(true),
             destructive_admin: self.destructive_admin == Some(true),
             producer_epoch: self.producer_epoch,
+            first_offset: self.first_offset,
             transaction_mix: self.transaction_mix()?,
             time_limit_ms: Span(time_limit).millis(),
             recovery_limit_ms: millis(self.recovery_time_limit, timing.recovery),

@@ -5,7 +5,7 @@ use perjury_cluster::drivers::kafka::{self, REMOTE_STORAGE};
 use perjury_cluster::environment::LOG_DIRS_MAX;
 use perjury_cluster::{KafkaStorage, NodeCapabilities};
 use perjury_history::Maintenance;
-use perjury_worker::plan::Action;
+use perjury_worker::plan::{Action, Workload};
 
 impl ClusterPlan {
     /// That of the Apache Kafka that Perjury starts.
@@ -32,7 +32,7 @@ impl ClusterPlan {
                     .is_ok()
             }
             Action::Maintenance(what) => {
-                what != Maintenance::MoveLogDir || storage.keeps_logs_in_place().is_none()
+                what != Maintenance::MoveLogDir || storage.why_logs_stay_in_place().is_none()
             }
         })
     }
@@ -70,6 +70,32 @@ impl RunPlan {
             _ => return Ok(()),
         };
         Err(why.to_owned())
+    }
+
+    /// Whether its topic can begin at the offset that it names.
+    ///
+    /// # Errors
+    /// Why not, and what to do.
+    pub fn validate_first_offset(&self) -> Result<(), String> {
+        use Workload::{Admin, ExactlyOnce, Share};
+        let Some(offset) = self.worker.first_offset else { return Ok(()) };
+        let why = match self.cluster.storage() {
+            None => "puts a segment into the brokers' folders: give --cluster kafka",
+            // Pages and many readers of JSON hold no larger number exactly.
+            _ if !(0..=1 << 52).contains(&offset) => "must be between 0 and 2^52",
+            Some(storage) if storage.has_several_dirs => "does not work with --log-dirs",
+            _ if self.worker.topic.is_tiered() => "does not work with --tiered-storage",
+            _ if i64::from(self.worker.topic.replication_factor)
+                < i64::from(self.cluster.nodes) =>
+            {
+                "needs a replica on every broker: raise --replication-factor"
+            }
+            _ if matches!(self.worker.workload, Admin | ExactlyOnce | Share) => {
+                "does not work with --workload admin, exactly-once or share"
+            }
+            _ => return Ok(()),
+        };
+        Err(format!("--first-offset {why}"))
     }
 }
 
@@ -120,6 +146,12 @@ mod tests {
             ("workload = 'txn'\nproducer_epoch = 32000", "give --cluster kafka"),
             ("cluster = 'kafka'\nproducer_epoch = 32000", "txn, exactly-once or fencing"),
             ("cluster = 'kafka'\nworkload = 'txn'\nproducer_epoch = 32767", "between 2 and 32766"),
+            ("first_offset = 9", "give --cluster kafka"),
+            ("cluster = 'kafka'\nfirst_offset = -1", "between 0 and"),
+            ("cluster = 'kafka'\nfirst_offset = 9\nlog_dirs = 2", "with --log-dirs"),
+            ("cluster = 'kafka'\nfirst_offset = 9\ntiered_storage = true", "with --tiered-storage"),
+            ("cluster = 'kafka'\nfirst_offset = 9\nnodes = 4", "raise --replication-factor"),
+            ("cluster = 'kafka'\nfirst_offset = 9\nworkload = 'admin'", "--workload admin"),
             ("destructive_admin = true", "only with --workload admin"),
             ("varied_records = true\nworkload = 'compacted'", "need their keys"),
             ("varied_records = true\nclient = 'java'", "only with librdkafka"),

@@ -209,6 +209,9 @@ pub struct WorkerPlan {
     /// The producer epoch at which its transactional ids begin, unless that is 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub producer_epoch: Option<i16>,
+    /// The offset at which the partitions of its topic begin, unless that is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_offset: Option<i64>,
     /// How long transactions are, and how they end.
     #[serde(default, skip_serializing_if = "TransactionMix::is_default")]
     pub transaction_mix: TransactionMix,
@@ -409,6 +412,7 @@ pub(crate) mod tests {
             transactions: false,
             destructive_admin: false,
             producer_epoch: None,
+            first_offset: None,
             transaction_mix: TransactionMix::default(),
             time_limit_ms: 30_000,
             recovery_limit_ms: 10_000,

@@ -278,13 +278,14 @@ impl Session {
         Ok(())
     }
 
-    /// Assigns partitions from their first record, for logs that lose nothing at their start: they begin at offset 0, so no query
+    /// Assigns partitions from their first record, for logs that lose nothing at their start: their first offset is known, so no query
     /// is needed (see [`Client::assign`]).
     ///
     /// # Errors
     /// When an event cannot be recorded.
     pub async fn assign_whole(&mut self, partitions: &[i32]) -> Result<(), SessionError> {
-        self.assign_at(&partitions.iter().map(|p| (*p, Some(0))).collect(), true).await
+        let first = Some(self.first_offset());
+        self.assign_at(&partitions.iter().map(|p| (*p, first)).collect(), true).await
     }
 
     /// Polls, as an operation. A consumer whose position is lost fails the poll and retires the process by a crash.
@@ -357,7 +358,12 @@ impl Session {
         // The counters know the plan's topic only.
         let last = (self.role.topic.topic == self.shared.plan.topic.topic)
             .then(|| self.shared.progress.last_acknowledged(partition));
-        Some(last.flatten().map_or(0, |o| (o - TAIL).max(0)))
+        let first = self.first_offset();
+        Some(last.flatten().map_or(first, |o| (o - TAIL).max(first)))
+    }
+
+    fn first_offset(&self) -> i64 {
+        self.shared.plan.first_offset.unwrap_or(0)
     }
 
     /// The client is torn down, as an operation that ends in info; the thread continues as a new process.

@@ -261,6 +261,14 @@ fn set_producer_epoch(plan: &mut RunPlan, epoch: &str) -> Option<()> {
     (plan.cluster.nodes > 1).then(|| plan.worker.producer_epoch = epoch.parse().ok())
 }
 
+fn set_first_offset(plan: &mut RunPlan, offset: &str) -> Option<()> {
+    plan.worker.first_offset = offset.parse().ok();
+    if plan.validate_first_offset().is_err() {
+        plan.worker.first_offset = None;
+    }
+    plan.worker.first_offset.map(drop)
+}
+
 const PRODUCER_EXPIRY: &str = "producer.id.expiration.ms";
 const OFFSETS_CODEC: &str = "offsets.topic.compression.codec";
 pub(super) const BATCH_LIMIT: &str = "message.max.bytes";
@@ -337,7 +345,7 @@ pub(super) static VARIABLES: &[Variable] = &[
     })
     .of(TRANSACTIONAL),
     broker(REMOTE_STORAGE, &["true"]).on(On::Later).quarters(2),
-    variable("log_dirs", Place::Cluster(set_log_dirs), On::Later, &["2"]),
+    variable("log_dirs", Place::Cluster(set_log_dirs), On::Later, &["2"]).also(&["first_offset"]),
     // The internal topics have no setting of their own for this, so they roll and are compacted.
     broker("log.roll.ms", &["2000"])
         .on(On::Later)
@@ -355,7 +363,11 @@ pub(super) static VARIABLES: &[Variable] = &[
             ("producer.id.expiration.check.interval.ms", "1000"),
             ("transaction.remove.expired.transaction.cleanup.interval.ms", "1000"),
         ]),
-    run("tiered_storage", &["true"], tier).on(On::Tiered).quarters(3).of(UNCOMPACTED),
+    run("tiered_storage", &["true"], tier)
+        .on(On::Tiered)
+        .quarters(3)
+        .of(UNCOMPACTED)
+        .also(&["first_offset"]),
     topic("retention.ms", &["20000"]).on(On::Tiered).of(&[Queue]).also(&[
         "log.retention.ms",
         "log.retention.minutes",
@@ -376,4 +388,13 @@ pub(super) static VARIABLES: &[Variable] = &[
         .on(On::LaterWithConsumerProtocol)
         .quarters(3)
         .of(&[Group]),
+    // A hundred records later, an offset needs more than 31 bits, or than 32.
+    run("first_offset", &["2147483548", "4294967196"], set_first_offset).on(On::Later).of(&[
+        Queue,
+        ListOffsets,
+        Txn,
+        Compacted,
+        Group,
+        Fencing,
+    ]),
 ];

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// Places in a `plan.json`. None is a promise of the clients, such as `acks`: without it, a finding would be another.
-const OF_CLIENTS: [&str; 16] = [
+const OF_CLIENTS: [&str; 17] = [
     "/burst",
     "/client/member_size",
     "/client/mixed_protocols",
@@ -15,6 +15,7 @@ const OF_CLIENTS: [&str; 16] = [
     "/cluster/log_dirs",
     "/destructive_admin",
     "/fault_settings",
+    "/first_offset",
     "/key_dist",
     "/poll_ratio",
     "/producer_epoch",

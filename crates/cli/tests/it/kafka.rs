@@ -270,6 +270,18 @@ fn producers_are_fenced_beyond_their_last_epoch() {
 
 #[test]
 #[ignore = "starts Apache Kafka: needs java and mvn"]
+fn offsets_outgrow_32_bits_around_a_failover() {
+    let options = "--first-offset 4294967196 --partitions 2 --rate 60 -c 4 --time-limit 25s";
+    let mut args = Vec::from_iter(options.split_whitespace());
+    args.extend(["--send-timeout", "60s", "--schedule", "kill leader at 5s for 3s"]);
+    let report = run(&args);
+    assert_eq!(report["verdict"], "valid", "{report:#}");
+    assert!(report["ledger"]["acknowledged"].as_u64() > Some(200), "{report:#}");
+    assert!(!report["notes"].to_string().contains("AutoOffsetReset"), "{report:#}");
+}
+
+#[test]
+#[ignore = "starts Apache Kafka: needs java and mvn"]
 fn varied_records_are_read_back_from_remote_storage() {
     let schedule = [
         "store-outage leader at 8s for 3s",

@@ -179,7 +179,7 @@ impl Connection {
         }
     }
 
-    pub(super) fn check(&self, code: i16, message: Option<&StrBytes>) -> Result<(), ProbeError> {
+    pub(crate) fn check(&self, code: i16, message: Option<&StrBytes>) -> Result<(), ProbeError> {
         if code == NO_ERROR {
             return Ok(());
         }

@@ -19,6 +19,7 @@ fn first_turns_and_other_clusters_get_none_of_it() {
         assert!(audit.turns[..9].iter().all(is_plain), "seed {seed}");
         assert!(audit.turns.iter().any(|turn| turn.is_tiered), "seed {seed}");
         assert!(plans.iter().any(|plan| plan.worker.producer_epoch.is_some()), "seed {seed}");
+        assert!(plans.iter().any(|plan| plan.worker.first_offset.is_some()), "seed {seed}");
         let first_later = audit.turns.iter().find(|turn| !is_plain(turn)).unwrap();
         assert_eq!(first_later.after, 0, "seed {seed}");
         for plan in plans {
@@ -57,6 +58,7 @@ fn nothing_is_drawn_that_contradicts_these_options() {
         "workload = 'group'\nmember_size = 9",
         "workload = 'admin'\ndestructive_admin = true",
         "workload = 'txn'\nproducer_epoch = 9",
+        "workload = 'queue'\nfirst_offset = 9",
         "tiered_storage = false",
     ] {
         let begun = begun_as(&lasting(20), &format!("{KAFKA}\n{given}"), 1).unwrap();
