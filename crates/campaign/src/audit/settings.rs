@@ -1,7 +1,7 @@
 //! Draws settings from the table, and leaves alone what the user has set.
 
-use super::Audit;
 use super::table::{BATCH_LIMIT, On, Place, VARIABLES, Variable};
+use super::{Audit, Turn};
 use perjury_history::IsolationLevel;
 use perjury_run::RunPlan;
 use perjury_worker::plan::Workload;
@@ -42,6 +42,16 @@ impl Variable {
             .filter(|(turn, one)| turn.drawn.contains_key(self.name) && one.inconclusive.is_none());
         self.is_later()
             && runs.count() < if self.is_of_brokers() { SURE_RUNS_OF_BROKERS } else { SURE_RUNS }
+    }
+
+    /// The value that takes the place of a drawn one. The later rounds are too few to repeat one value while another is untried.
+    fn least_tried(&self, audit: &Audit, drawn: &'static str) -> &'static str {
+        let runs = |value: &str| {
+            let has_it = |turn: &&Turn| turn.drawn.get(self.name).is_some_and(|own| own == value);
+            audit.turns.iter().filter(has_it).count()
+        };
+        let open = self.values.iter().filter(|value| !has_failed(audit, self.name, value));
+        open.min_by_key(|value| (runs(value), **value != drawn)).map_or(drawn, |value| value)
     }
 
     /// Whether an audit may draw it for this plan.
@@ -118,6 +128,8 @@ pub(super) fn draw(
         let (is_due, own) =
             (rng.random_ratio(variable.quarters, 4), variable.values.choose(rng).copied());
         let is_due = is_due || variable.is_owed(audit);
+        let own =
+            own.map(|own| if variable.is_later() { variable.least_tried(audit, own) } else { own });
         let own = own.filter(|value| is_due && !has_failed(audit, variable.name, value));
         let value = wanted.get(variable.name).map(String::as_str).or(own);
         if let Some(value) =

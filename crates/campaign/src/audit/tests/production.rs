@@ -118,6 +118,17 @@ fn half_an_hour_has_large_mixed_groups_at_the_limit_of_a_batch_and_short_reads_b
 }
 
 #[test]
+fn no_value_of_the_later_rounds_is_repeated_while_another_is_untried() {
+    for seed in 0..8 {
+        let (audit, _) = play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), |_, _| ());
+        let sizes =
+            Vec::from_iter(audit.turns.iter().filter_map(|turn| turn.drawn.get("member_size")));
+        assert!(sizes.len() > 1, "seed {seed}");
+        assert!(sizes.chunks_exact(2).all(|pair| pair[0] != pair[1]), "seed {seed}: {sizes:?}");
+    }
+}
+
+#[test]
 fn short_reads_end_once_tiered_storage_is_broken() {
     let (_, plans) = play(begun_as(&lasting(60), KAFKA, 1).unwrap(), &survey(), |_, outcome| {
         let has_met = outcome.faults.iter().any(|kind| kind == "store-short-read");
