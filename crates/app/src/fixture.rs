@@ -110,10 +110,10 @@ impl<'a> Fixture<'a> {
                 .map(|(name, address)| (name.to_owned(), address.to_owned()))
                 .collect(),
         };
-        let mut broker =
-            Security::default().connect(&places.bootstrap, deadline()).await.map_err(harness)?;
+        let security = Security::default();
         // A coordinator that is still loading would be a fault that no trial has asked for.
-        broker.wait_for_coordinator(deadline()).await.map_err(harness)?;
+        security.wait_for_coordinator(&places.bootstrap, deadline()).await.map_err(harness)?;
+        let broker = security.connect(&places.bootstrap, deadline()).await.map_err(harness)?;
         std::fs::create_dir(&places.dir).map_err(harness)?;
         if let Some(reset) = &plan.reset {
             places.output(plan, reset, RESET).await.map_err(|why| trouble::reset_failed(&why))?;

@@ -250,7 +250,7 @@ pub struct Settings {
     /// Let transactional ids begin at this producer epoch. After 32766 their coordinator has to hand out a new producer id.
     #[arg(long, value_name = "EPOCH", help_heading = CLIENTS)]
     pub producer_epoch: Option<i16>,
-    /// Let the partitions of the topic begin at this offset. From 2147483648 on, an offset no longer fits a signed integer of 32 bits.
+    /// Let the partitions of the topic begin at this offset. From 2147483648 on, an offset does not fit a signed integer of 32 bits.
     #[arg(long, value_name = "OFFSET", help_heading = CLIENTS)]
     pub first_offset: Option<i64>,
     /// Time that the cluster must not exceed, such as gap_ms=5000. Repeatable; exceeding it is a violation.

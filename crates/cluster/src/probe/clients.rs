@@ -1,6 +1,8 @@
 //! What an operator can ask and do about other people's clients: their committed offsets, and the end of what a dead one has left.
 
+use super::security::Security;
 use super::types::ProbeError;
+use super::until_accepted;
 use super::wire::Connection;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
@@ -15,6 +17,29 @@ use tokio::time::Instant;
 
 fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
+}
+
+impl Security {
+    /// Waits until the only broker of a new cluster answers for every group. The first question makes it create the offsets topic.
+    ///
+    /// # Errors
+    /// The last refusal before the `deadline`, or the first error of another kind.
+    pub async fn wait_for_coordinator(
+        &self,
+        address: &str,
+        deadline: Instant,
+    ) -> Result<(), ProbeError> {
+        // Each partition of that topic is loaded by itself, so several groups are asked for.
+        let request = || async {
+            let mut broker = self.connect(address, deadline).await?;
+            for group in ('a'..='z').map(|letter| format!("perjury-{letter}")) {
+                broker.group_coordinator(&group, deadline).await?;
+                broker.committed(&group, deadline).await?;
+            }
+            Ok(())
+        };
+        until_accepted(deadline, request).await
+    }
 }
 
 impl Connection {
@@ -38,30 +63,6 @@ impl Connection {
             })
         });
         Ok(all.collect())
-    }
-
-    /// Waits until this broker, the only one of a new cluster, answers for every group. Its first question makes it create the offsets topic.
-    ///
-    /// # Errors
-    /// The last refusal before the `deadline`, or the first error of another kind.
-    pub async fn wait_for_coordinator(&mut self, deadline: Instant) -> Result<(), ProbeError> {
-        const PAUSE: Duration = Duration::from_millis(20);
-        // Each partition of that topic is loaded by itself, so several groups are asked for.
-        for group in ('a'..='z').map(|letter| format!("perjury-{letter}")) {
-            loop {
-                let answer = match self.group_coordinator(&group, deadline).await {
-                    Ok(_) => self.committed(&group, deadline).await,
-                    Err(error) => Err(error),
-                };
-                match answer {
-                    Ok(_) => break,
-                    Err(ProbeError::Refused { .. }) if Instant::now() + 2 * PAUSE < deadline => {}
-                    Err(error) => return Err(error),
-                }
-                tokio::time::sleep(PAUSE).await;
-            }
-        }
-        Ok(())
     }
 
     /// Deletes a group without members that this broker coordinates, with its offsets.
