@@ -38,12 +38,31 @@ pub(crate) fn stalls<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = Stalled<'
                 Some("Its timeouts may explain that: raise --recovery-time-limit.")
             } else if !has_control && refusal(stall).is_none() {
                 Some("The control hardly made progress either, so the machine or the whole cluster may be slow.")
+            } else if had_no_lasting_leader(ctx, stall, recovery.timeouts_ms) {
+                Some("Leaders kept changing meanwhile, so the machine or the whole cluster may be slow.")
             } else {
                 None
             };
             Stalled { row: *row, stall, ns, doubt: damage.or(doubt) }
         })
     })
+}
+
+/// Whether a task needed the leaders of its partitions, and none of them led for as long as its timeouts. A new leader has to be found,
+/// and to load what it serves. That the control reads in between does not show that there was time for this.
+fn had_no_lasting_leader(ctx: &Context<'_>, stall: &Stall, timeouts_ms: u64) -> bool {
+    let kept_changing = |key: &String| {
+        let Some(replicas) = ctx.around.nodes.of(key) else { return false };
+        let pairs = replicas.terms_between(stall.since, stall.until).array_windows();
+        let changes = pairs.filter(|[old, new]| old.node != new.node).map(|[_, new]| new.time);
+        let times = Vec::from_iter([stall.since].into_iter().chain(changes).chain([stall.until]));
+        times.array_windows().all(|[from, to]| {
+            ctx.around.between(*from, *to).unsigned_abs() / 1_000_000 < timeouts_ms
+        })
+    };
+    !matches!(stall.task, Task::Group | Task::Transaction)
+        && !stall.keys.is_empty()
+        && stall.keys.iter().all(kept_changing)
 }
 
 /// How long the rules about recovery and starvation wait, in milliseconds, where nobody has set a budget.

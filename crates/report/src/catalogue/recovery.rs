@@ -94,7 +94,7 @@ pub const UNREADABLE_LOG: Entry = Entry {
     meaning: "A new consumer did not get past some offset of a partition, although the log goes on and no fault was left.",
     impact: "A consumer that has fallen behind, or starts at the beginning, stops there. The records behind that offset are out of its reach.",
     how: "At the end of a run a new consumer reads every partition from its start. It is stuck if it makes no progress for 30 s, or longer if its \
-          timeouts explain that, while a control reads the newest records of the topic.",
+          timeouts explain that, while the partition keeps its leader and a control reads the newest records of the topic.",
     causes: &[
         "a remote segment or its index that the broker cannot load",
         "a damaged batch or index in a local segment",
