@@ -6,14 +6,17 @@ use crate::in_force::InForce;
 use crate::live_verdict::{self, First};
 use crate::living::Living;
 use crate::plan::{RunPlan, Scenario};
+use crate::round::InRound;
 use crate::watch::Watcher;
 use crate::{attached, failover, forming, round};
 use futures::future::join_all;
+use perjury_cluster::probe::NewTopic;
 use perjury_cluster::proxy::ClientId;
 use perjury_cluster::{Cluster, ClusterNote, FormationError, TopicError};
 use perjury_history::note::{Observation, RunNote, RunPhase};
 use perjury_store::RunDir;
 use perjury_worker::driver::ClientDriver;
+use perjury_worker::nemesis::Sequence;
 use perjury_worker::observe::{self, CurrentFault};
 use perjury_worker::pacing::StartLine;
 use perjury_worker::recorder::{Draft, Recorder, RecorderError};
@@ -113,6 +116,22 @@ fn observer(
     }))
 }
 
+/// Injects and heals the faults that the runs of a round share.
+async fn break_brokers(
+    runs: &[(&InRound, &Shared)],
+    common: &Common<'_>,
+) -> Result<(), RecorderError> {
+    let Common { cluster, current, early, is_over, is_healed, .. } = common;
+    let _healed = is_healed.drop_guard_ref();
+    let of_brokers = round::of_brokers(runs);
+    is_over.run_until_cancelled(join_all(of_brokers.hit.iter().map(|one| one.time.begun()))).await;
+    nemesis::follow(cluster, &of_brokers, current, is_over).await?;
+    let Some((fault, asker)) = round::closing_move(runs) else { return Ok(()) };
+    is_over.cancelled().await;
+    let closing = Sequence { faults: vec![(&fault, asker)], hit: of_brokers.hit };
+    nemesis::follow(cluster, &closing, current, early).await
+}
+
 async fn side_by_side(
     (living, is_formed): (&Living, bool),
     runs: &[Run<'_>],
@@ -144,13 +163,8 @@ async fn side_by_side(
         .iter()
         .zip(&all)
         .filter_map(|(run, shared)| run.plan.round.as_ref().zip(shared.as_deref()));
-    let of_brokers = round::of_brokers(&Vec::from_iter(in_round));
-    let breaking = async {
-        let _healed = common.is_healed.drop_guard_ref();
-        let begun = join_all(of_brokers.hit.iter().map(|one| one.time.begun()));
-        common.is_over.run_until_cancelled(begun).await;
-        nemesis::follow(cluster, &of_brokers, &common.current, &common.is_over).await
-    };
+    let in_round = Vec::from_iter(in_round);
+    let breaking = break_brokers(&in_round, common);
     let each = runs.iter().zip(ready).map(|(run, ready)| {
         let events = events.take();
         async move { phases(run, common, ready?, events).await }
@@ -448,19 +462,20 @@ async fn create_topics(
     console: &dyn Console,
 ) -> Result<(), TopicError> {
     const LIMIT: Duration = Duration::from_secs(30);
+    let create = async |request: &NewTopic| match plan.worker.first_offset {
+        Some(offset) => cluster.create_topic_at(request, offset, LIMIT).await,
+        None => cluster.create_topic(request, LIMIT).await,
+    };
     for topic in plan.worker.workload.topics(&plan.worker) {
         let request = topic.request();
-        let created = match plan.worker.first_offset {
-            Some(offset) => cluster.create_topic_at(&request, offset, LIMIT).await,
-            None => cluster.create_topic(&request, LIMIT).await,
-        };
+        let created = create(&request).await;
         if let Err(TopicError::Create { source, .. }) = &created
             && let Some(plainer) = attached::plainer(&request, &plan.worker.topic, source)
         {
             console.print(&format!(
                 "note    compaction keeps the cluster's pace, and may not happen in time: {source}"
             ));
-            cluster.create_topic(&plainer, LIMIT).await?;
+            create(&plainer).await?;
         } else {
             created?;
         }

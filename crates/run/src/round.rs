@@ -2,6 +2,7 @@
 //! them all.
 
 use perjury_worker::nemesis::Sequence;
+use perjury_worker::plan::PlannedFault;
 use perjury_worker::session::Shared;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,10 @@ pub struct InRound {
     /// plan has them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub shared_faults: BTreeSet<u32>,
+    /// Whether all groups and transactional ids get other coordinators before this run's clients have to show that they work again.
+    /// A coordinator answers from memory, so only its successor shows whether its log can be loaded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub moves_coordinators: bool,
     /// The run that has the brokers' data, once that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_in: Option<String>,
@@ -37,6 +42,17 @@ pub(crate) fn of_brokers<'a>(runs: &[(&InRound, &'a Shared)]) -> Sequence<'a> {
         faults: faults.into_values().collect(),
         hit: runs.iter().map(|(_, one)| *one).collect(),
     }
+}
+
+/// The move of the coordinators that ends a round, with the run that asks for it. It cannot be the last fault of the schedule: on a slow
+/// machine, the clients end before the schedule does.
+pub(crate) fn closing_move<'a>(
+    runs: &[(&InRound, &'a Shared)],
+) -> Option<(PlannedFault, &'a Shared)> {
+    let (_, asker) = runs.iter().find(|(round, _)| round.moves_coordinators)?;
+    let planned = runs.iter().flat_map(|(_, one)| &one.plan.schedule);
+    let number = planned.map(|one| one.fault.saturating_add(1)).max().unwrap_or(0);
+    Some((PlannedFault::move_of_coordinators(number), asker))
 }
 
 /// The faults that a run injects itself: those of its requests, or all if it is in no round.

@@ -62,7 +62,10 @@ pub async fn follow(
     let began = Instant::now();
     let each = sequence.faults.iter().zip(&stages).map(|(&(fault, shared), own)| {
         let all = sequence.faults.iter().map(|(other, _)| *other).zip(&stages);
-        let before = all.filter(move |(other, _)| other.end_ms() <= fault.at_ms);
+        // A fault that takes no time must not wait for itself.
+        let before = all.filter(move |(other, _)| {
+            !std::ptr::eq(*other, fault) && other.end_ms() <= fault.at_ms
+        });
         let nemesis = Nemesis { cluster, sequence, shared, current, stop, holds };
         async move {
             // Tasks that wait for this fault continue even if it could not be recorded.

@@ -65,6 +65,22 @@ impl PlannedFault {
         }
     }
 
+    /// A move of all coordinators that begins at once.
+    #[must_use]
+    pub fn move_of_coordinators(fault: u32) -> Self {
+        Self {
+            fault,
+            at_ms: 0,
+            on: None,
+            duration_ms: 0,
+            f: Maintenance::TransferLeadership.into(),
+            target: Target::Coordinator,
+            partition: 0,
+            pick: 0,
+            with: BTreeMap::new(),
+        }
+    }
+
     /// Whether it hits only the frames of one API.
     #[must_use]
     pub fn is_of_requests(&self) -> bool {

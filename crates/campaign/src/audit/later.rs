@@ -3,8 +3,9 @@
 use super::settings::{DEFAULT, Values, has_failed};
 use super::table::{LATER_FAULTS, VARIABLES};
 use super::{Audit, TIME_LIMIT, Turn, rounds, tiers};
+use perjury_history::Maintenance;
 use perjury_run::{ClusterPlan, Promise, REMOTE_STORAGE};
-use perjury_worker::plan::{Action, FaultKind};
+use perjury_worker::plan::{Action, FaultKind, Workload};
 
 impl Audit {
     /// Whether it is of the Apache Kafka that Perjury starts.
@@ -40,6 +41,15 @@ impl Audit {
             () => &[],
         };
         wanted.iter().map(|&(name, value)| (name.into(), value.into())).collect()
+    }
+
+    /// Whether a round on this cluster ends with a move of the coordinators for the sake of this workload.
+    pub(super) fn moves_coordinators(&self, cluster: &ClusterPlan, workload: Workload) -> bool {
+        self.is_in_later_rounds()
+            && cluster.nodes > 1
+            && cluster.upgrade_to.is_none()
+            && (workload == Workload::Group || workload.is_transactional())
+            && self.wants(Maintenance::TransferLeadership.into())
     }
 
     /// Those of [`LATER_FAULTS`] that this cluster can take now. What the user has asked for need not wait.

@@ -136,7 +136,8 @@ fn exploration(audit: &Audit, last: Option<&RunPlan>, rng: &mut impl Rng) -> Opt
     }
     let after = kept.and(audit.turns.last()).map_or(0, |last| last.after + 1);
     let of_round = |base: &&RunPlan| {
-        let round = Some(InRound { after, ..InRound::default() });
+        let moves_coordinators = audit.moves_coordinators(&cluster, base.worker.workload);
+        let round = Some(InRound { after, moves_coordinators, ..InRound::default() });
         let mut plan = RunPlan { cluster: cluster.clone(), round, ..(*base).clone() };
         plan.worker.time_limit_ms = length_ms;
         if after > 0 {

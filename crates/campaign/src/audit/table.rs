@@ -313,6 +313,11 @@ pub(super) static VARIABLES: &[Variable] = &[
     // With both, no response is ever full. Each fetch then waits in vain, and no consumer reaches the end of a log in time.
     client("fetch.min.bytes", &["65536"])
         .also(&["max.partition.fetch.bytes", "fetch.message.max.bytes"]),
+    // It excludes the next, which the first rounds can draw too.
+    run("mixed_protocols", &["true"], mix_protocols)
+        .on(On::LaterWithConsumerProtocol)
+        .quarters(3)
+        .of(&[Group]),
     client("group.protocol", &["consumer"]).on(On::ConsumerProtocol).of(&[Group]).also(&[
         "partition.assignment.strategy",
         "session.timeout.ms",
@@ -383,18 +388,8 @@ pub(super) static VARIABLES: &[Variable] = &[
         .of(TRANSACTIONAL),
     // A group can then reach the limit of a batch. Without compression it could not be stored at all.
     broker(BATCH_LIMIT, &["20000"]).on(On::Later).quarters(3).with(&[(OFFSETS_CODEC, "1")]),
-    run("member_size", &["8000", "30000"], set_member_size).on(On::Later).quarters(3).of(&[Group]),
-    run("mixed_protocols", &["true"], mix_protocols)
-        .on(On::LaterWithConsumerProtocol)
-        .quarters(3)
-        .of(&[Group]),
+    // Two members exceed that limit, or one alone does.
+    run("member_size", &["12000", "30000"], set_member_size).on(On::Later).quarters(3).of(&[Group]),
     // A hundred records later, an offset needs more than 31 bits, or than 32.
-    run("first_offset", &["2147483548", "4294967196"], set_first_offset).on(On::Later).of(&[
-        Queue,
-        ListOffsets,
-        Txn,
-        Compacted,
-        Group,
-        Fencing,
-    ]),
+    run("first_offset", &["2147483548", "4294967196"], set_first_offset).on(On::Later),
 ];

@@ -64,6 +64,37 @@ fn faults_fire_on_their_events_and_hit_the_node_involved() {
     });
 }
 
+/// The embedded cluster refuses the move, which must not keep the run from its end.
+#[test]
+fn a_round_asks_for_other_coordinators_between_its_last_fault_and_its_recovery() {
+    let _turn = turn();
+    let store = tempfile::tempdir().unwrap();
+    let dry = perjury(&[
+        "run",
+        "--dry-run",
+        "--cluster",
+        "testbed",
+        "--time-limit",
+        "2s",
+        "--schedule",
+        "pause follower at 0s for 100ms",
+    ]);
+    let mut plan = json(&dry);
+    plan["round"] = serde_json::json!({"after": 0, "moves_coordinators": true});
+    let path = store.path().join("plan.json");
+    std::fs::write(&path, plan.to_string()).unwrap();
+    let output =
+        ended(binary().arg("run").arg("--plan").arg(&path).arg("--store").arg(store.path()));
+    let rows = rows(store.path());
+    let at = |f: &str, phase: &str| {
+        let found = rows.iter().position(|row| row["f"] == f && row["value"]["phase"] == phase);
+        found.unwrap_or_else(|| panic!("no {f} {phase}: {}", stderr(&output)))
+    };
+    let moved = at("transfer-leadership", "healed");
+    assert!(at("phase", "under-way") < moved && moved < at("phase", "recovery"));
+    assert_eq!(rows[moved]["value"]["fault"], 1);
+}
+
 #[test]
 fn a_fault_of_requests_does_not_wait_for_a_restart_and_one_of_nodes_does() {
     let schedule = [

@@ -36,6 +36,35 @@ fn first_turns_and_other_clusters_get_none_of_it() {
 }
 
 #[test]
+fn later_rounds_of_groups_and_transactions_end_with_a_move_of_the_coordinators() {
+    let moves = |plan: &RunPlan| plan.round.as_ref().unwrap().moves_coordinators;
+    let plans =
+        |given: &str| play(begun_as(&lasting(30), given, 1).unwrap(), &survey(), |_, _| ()).1;
+    let of_kafka = plans(KAFKA);
+    assert!(!of_kafka[..9].iter().any(moves));
+    for (workload, is_moved) in
+        [(Workload::Group, true), (Workload::Txn, true), (Workload::Queue, false)]
+    {
+        let last = of_kafka.iter().rfind(|plan| plan.worker.workload == workload).unwrap();
+        assert_eq!(moves(last), is_moved, "{workload:?}");
+    }
+    assert!(!plans(&format!("{KAFKA}\nnodes = 1")).iter().any(moves));
+    assert!(!plans("").iter().any(moves));
+}
+
+/// Recorded on Kafka 4.2.0, whose brokers were so short of processors that the partition had five leaders in 30 s.
+#[test]
+fn a_log_whose_leaders_keep_changing_is_not_called_unreadable() {
+    let mut rows = recording("unexplained/leaders-keep-changing");
+    assert!(breaches_in(&rows, Workload::ExactlyOnce).is_empty());
+    // Without the rows of the elections, the same wait convicts.
+    for row in rows.iter_mut().filter(|row| row["f"] == "leader" || row["f"] == "replica") {
+        row["value"]["topic"] = "another".into();
+    }
+    assert_eq!(breaches_in(&rows, Workload::ExactlyOnce)[0].0.anomaly, "unreadable-log");
+}
+
+#[test]
 fn tiered_storage_is_kept_only_after_a_remote_read_and_an_outage_of_the_store() {
     let standing_after = |show: fn(Workload, &mut Outcome)| {
         let (audit, _) = played(&format!("{KAFKA}\ntiered_storage = true"), 1, &survey(), show);
