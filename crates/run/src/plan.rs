@@ -132,6 +132,12 @@ impl ClusterPlan {
         self.driver != "testbed" && (self.own || !self.outlives_runs())
     }
 
+    /// Whether groups and transactional ids can be given other coordinators.
+    #[must_use]
+    pub fn can_move_coordinators(&self) -> bool {
+        self.driver == "kafka" && self.nodes > 1
+    }
+
     /// Whether the cluster tells its own size, and its own settings are under test.
     #[must_use]
     pub fn is_found(&self) -> bool {
@@ -423,8 +429,7 @@ impl RunPlan {
     }
 
     fn validate_producer_epoch(&self) -> Result<(), String> {
-        let can_move_coordinators = self.cluster.driver == "kafka" && self.cluster.nodes > 1;
-        if self.worker.producer_epoch.is_some() && !can_move_coordinators {
+        if self.worker.producer_epoch.is_some() && !self.cluster.can_move_coordinators() {
             return Err("--producer-epoch writes to Kafka's transaction log and moves its leaders: give --cluster kafka with two nodes or more".into());
         }
         Ok(())

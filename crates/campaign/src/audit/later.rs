@@ -28,16 +28,14 @@ impl Audit {
 
     /// What is not left to the draw in the storage of a new cluster.
     pub(super) fn storage_of_new_cluster(&self, loses_power: bool) -> Values {
-        let is_first = !self.turns.iter().any(|turn| turn.drawn.contains_key(REMOTE_STORAGE));
+        let is_first = !self.turns.iter().any(|turn| turn.drawn.contains_key(REMOTE_STORAGE))
+            && !self.is_given("tiered_storage");
         let is_needed = tiers::owes_short_reads(self) && !has_failed(self, REMOTE_STORAGE, "true");
         let wanted: &[(&str, &str)] = match () {
             // It would cut the log that says what is stored remotely.
             () if loses_power => &[(REMOTE_STORAGE, DEFAULT)],
             // Kafka's first releases with remote storage refuse several log directories, and then neither would be drawn again.
-            () if is_first && !self.is_given("tiered_storage") => {
-                &[(REMOTE_STORAGE, "true"), ("log_dirs", DEFAULT)]
-            }
-            () if is_needed => &[(REMOTE_STORAGE, "true")],
+            () if is_first || is_needed => &[(REMOTE_STORAGE, "true"), ("log_dirs", DEFAULT)],
             () => &[],
         };
         wanted.iter().map(|&(name, value)| (name.into(), value.into())).collect()
@@ -46,7 +44,7 @@ impl Audit {
     /// Whether a round on this cluster ends with a move of the coordinators for the sake of this workload.
     pub(super) fn moves_coordinators(&self, cluster: &ClusterPlan, workload: Workload) -> bool {
         self.is_in_later_rounds()
-            && cluster.nodes > 1
+            && cluster.can_move_coordinators()
             && cluster.upgrade_to.is_none()
             && (workload == Workload::Group || workload.is_transactional())
             && self.wants(Maintenance::TransferLeadership.into())

@@ -72,6 +72,11 @@ impl Strikes {
         };
         let mut all =
             Strikes { parts: workloads.iter().map(part).collect(), of_brokers: Vec::new(), pace };
+        let reader = workloads.iter().position(|workload| *workload == tiers::READER);
+        if let Some((at, strike)) = reader.zip(tiers::short_read(swarm)) {
+            all.fill_with_short_reads(at, strike, length_ms);
+            return all;
+        }
         for (at, workload) in workloads.iter().enumerate() {
             for strike in
                 Threat::missing(swarm.audit, *workload).into_iter().filter_map(Threat::strike)
@@ -117,15 +122,14 @@ impl Strikes {
         // The schedule stands still while the cluster recovers, and a fault whose event does not come takes less than its time.
         while all.cost() < length_ms * 3 / 2 && all.draw(swarm, rng).is_some() {}
         all.ensure_kill(swarm);
-        all.add_short_reads(swarm);
         all
     }
 
-    /// A restart or an election hides what a short read has left in a broker. So one follows every other fault, and the round may end on it.
-    fn add_short_reads(&mut self, swarm: &Swarm<'_>) {
-        let reader = self.parts.iter().position(|part| part.workload == tiers::READER);
-        let Some((at, strike)) = reader.zip(tiers::short_read(swarm)) else { return };
-        self.of_brokers = self.of_brokers.iter().flat_map(|other| [*other, (at, strike)]).collect();
+    /// Repeats one short read throughout the round, and lets the run that aims it read remote segments.
+    fn fill_with_short_reads(&mut self, at: usize, strike: Strike, length_ms: u64) {
+        while self.cost() <= length_ms {
+            self.add(at, strike);
+        }
         self.parts[at]
             .wanted
             .extend(tiers::OF_READER.map(|(name, value)| (name.into(), value.into())));

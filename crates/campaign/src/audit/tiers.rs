@@ -1,6 +1,7 @@
 //! The faults of remote storage that an audit is sure to try, and what a run has shown about tiered storage.
 
 use super::breach::Breach;
+use super::outcome::Outcome;
 use super::settings::DEFAULT;
 use super::strike::Strike;
 use super::swarm::Swarm;
@@ -17,8 +18,9 @@ use perjury_worker::plan::{FaultKind, Target, Workload};
 pub(super) const READER: Workload = Workload::Queue;
 pub(super) const OF_READER: [(&str, &str); 2] =
     [("tiered_storage", "true"), ("retention.ms", DEFAULT)];
-/// How many of its turns are sure to have short reads.
-const SHORT_READ_TURNS: usize = 3;
+/// In how many of its turns the brokers meet short reads and no other fault. A restart or an election would hide what one has left in
+/// a broker.
+const SHORT_READ_TURNS: usize = 2;
 
 /// An outage of the store, until a tiered topic has met one. Which topics are tiered is drawn later, so no workload owns this threat.
 pub(super) fn outage(swarm: &Swarm<'_>) -> Option<Strike> {
@@ -27,34 +29,41 @@ pub(super) fn outage(swarm: &Swarm<'_>) -> Option<Strike> {
     Threat::StoreOutage.strike().filter(|strike| is_due && swarm.allows(*strike))
 }
 
+/// What the reader has shown in the rounds whose brokers met short reads and no other fault.
+fn after_short_reads(audit: &Audit) -> impl Iterator<Item = &Outcome> {
+    let had_only_those = |turn: &Turn| {
+        let round = audit.turns.iter().filter(|other| other.round == turn.round);
+        let strikes = round.flat_map(|other| &other.strikes).map(|(_, strike)| strike);
+        let mut of_brokers = strikes.filter(|strike| strike.api.is_none()).peekable();
+        of_brokers.peek().is_some() && of_brokers.all(|one| one.action == FaultKind::StoreShortRead)
+    };
+    audit.outcomes().filter_map(move |(turn, one)| {
+        (turn.workload == READER && one.operations > 0 && had_only_those(turn)).then_some(one)
+    })
+}
+
 /// Whether the audit still needs clusters with remote storage for the turns with short reads.
 pub(super) fn owes_short_reads(audit: &Audit) -> bool {
-    let had_some = |turn: &Turn| {
-        turn.workload == READER
-            && turn.strikes.iter().any(|(_, one)| one.action == FaultKind::StoreShortRead)
-    };
     let may_read = |base: &RunPlan| {
         base.worker.workload == READER
             && (base.worker.topic.is_tiered() || !audit.is_given("tiered_storage"))
     };
-    let turns = audit.outcomes().filter(|(turn, one)| had_some(turn) && one.operations > 0);
-    turns.count() < SHORT_READ_TURNS
+    after_short_reads(audit).count() < SHORT_READ_TURNS
         && audit.wants(FaultKind::StoreShortRead.into())
         && audit.bases.iter().any(may_read)
         && !is_broken_by_short_reads(audit)
 }
 
-/// Whether a run with short reads broke the promise. More of them would only hide other bugs.
+/// Whether short reads alone broke the promise. More of them would only hide other bugs.
 pub(super) fn is_broken_by_short_reads(audit: &Audit) -> bool {
-    audit.outcomes().any(|(_, one)| {
-        one.broken.contains_key(&Promise::TieredStorage)
-            && one.faults.iter().any(|kind| kind == FaultKind::StoreShortRead.as_str())
-    })
+    after_short_reads(audit).any(|one| one.broken.contains_key(&Promise::TieredStorage))
 }
 
+/// The only fault of this round's brokers, if such a turn is due. Every workload has a turn before.
 pub(super) fn short_read(swarm: &Swarm<'_>) -> Option<Strike> {
     let strike = Strike::plain(FaultKind::StoreShortRead, Target::All);
-    (swarm.allows(strike) && owes_short_reads(swarm.audit)).then_some(strike)
+    let is_due = swarm.audit.is_in_later_rounds() && owes_short_reads(swarm.audit);
+    (is_due && swarm.allows(strike)).then_some(strike)
 }
 
 /// How many of these offsets the final reads passed. Those that retention had deleted by the end of the reads do not count.

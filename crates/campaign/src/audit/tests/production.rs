@@ -117,8 +117,7 @@ fn files_whose_loss_has_ended_a_broker_are_not_lost_again() {
 }
 
 #[test]
-fn half_an_hour_has_large_mixed_groups_at_the_limit_of_a_batch_and_short_reads_between_other_faults()
- {
+fn half_an_hour_has_large_mixed_groups_at_the_limit_of_a_batch() {
     for seed in 0..8 {
         let (audit, _) = play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), |_, _| ());
         let has_all =
@@ -133,13 +132,6 @@ fn half_an_hour_has_large_mixed_groups_at_the_limit_of_a_batch_and_short_reads_b
             large.filter(|turn| in_cluster(turn, "message.max.bytes")).count() > 0,
             "seed {seed}"
         );
-        let short_reads = |turn: &&Turn| {
-            turn.strikes.iter().filter(|(_, one)| one.action == FaultType::StoreShortRead).count()
-                > 1
-        };
-        let readers =
-            audit.turns.iter().filter(|turn| turn.workload == Workload::Queue && turn.is_tiered);
-        assert!(readers.filter(short_reads).count() >= 3, "seed {seed}");
         let first =
             audit.turns.iter().find(|turn| has_all(turn, &[perjury_run::REMOTE_STORAGE])).unwrap();
         assert!(!has_all(first, &["log_dirs"]), "seed {seed}");
@@ -157,15 +149,43 @@ fn no_value_of_the_later_rounds_is_repeated_while_another_is_untried() {
     }
 }
 
-#[test]
-fn short_reads_end_once_tiered_storage_is_broken() {
-    let (_, plans) = play(begun_as(&lasting(60), KAFKA, 1).unwrap(), &survey(), |_, outcome| {
-        let has_met = outcome.faults.iter().any(|kind| kind == "store-short-read");
-        outcome.broken.extend(has_met.then(|| (Promise::TieredStorage, finding("unreadable-log"))));
+/// For each run of `queue` with short reads, whether its brokers met no other fault.
+fn short_reads_of_half_an_hour(seed: u64, show: impl Fn(Workload, &mut Outcome)) -> Vec<bool> {
+    let (_, plans) = play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), show);
+    let readers = plans.iter().filter(|plan| {
+        plan.worker.workload == Workload::Queue
+            && plan.worker.fault_kinds().contains(&FaultType::StoreShortRead)
     });
-    let with_it =
-        plans.iter().filter(|plan| plan.worker.fault_kinds().contains(&FaultType::StoreShortRead));
-    assert_eq!(with_it.count(), 3, "the runs of one round");
+    let is_alone = |plan: &RunPlan| {
+        let mut of_brokers = plan.worker.schedule.iter().filter(|one| !one.is_of_requests());
+        plan.worker.topic.is_tiered() && of_brokers.all(|one| one.f == FaultType::StoreShortRead)
+    };
+    readers.map(is_alone).collect()
+}
+
+fn break_tiered_storage(outcome: &mut Outcome) {
+    let has_met = outcome.faults.iter().any(|kind| kind == "store-short-read");
+    outcome.broken.extend(has_met.then(|| (Promise::TieredStorage, finding("unreadable-log"))));
+}
+
+#[test]
+fn short_reads_come_alone_twice_whatever_other_workloads_find_in_remote_storage() {
+    for seed in 0..8 {
+        let turns = short_reads_of_half_an_hour(seed, |workload, outcome| {
+            if workload != Workload::Queue {
+                break_tiered_storage(outcome);
+            }
+        });
+        assert!(turns.iter().filter(|is_alone| **is_alone).count() >= 2, "seed {seed}: {turns:?}");
+    }
+}
+
+#[test]
+fn short_reads_end_once_they_alone_have_broken_tiered_storage() {
+    for seed in 0..8 {
+        let turns = short_reads_of_half_an_hour(seed, |_, outcome| break_tiered_storage(outcome));
+        assert_eq!(turns.iter().position(|is_alone| *is_alone), Some(turns.len() - 1), "{seed}");
+    }
 }
 
 #[test]
