@@ -98,6 +98,12 @@ impl EndOffsetClient {
         (reply, troubles)
     }
 
+    /// The address of each partition's leader. If no broker answers, they are those of the last answer.
+    pub(crate) async fn leaders(&mut self) -> BTreeMap<i32, String> {
+        self.find_leaders(BROKER_LIMIT, &mut Vec::new()).await;
+        self.leaders.clone()
+    }
+
     /// The offset and the timestamp of a partition's record with the largest timestamp, from the leader that answered last.
     pub(crate) async fn largest_timestamp(
         &mut self,

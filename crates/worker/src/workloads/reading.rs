@@ -1,7 +1,8 @@
 //! Reads partitions up to given offsets, and tells a log that cannot be read from a slow machine.
 
+use crate::ends::EndOffsetClient;
 use crate::recovery::{self, Control, Wait};
-use crate::session::{Session, SessionError};
+use crate::session::{Session, SessionError, Shared};
 use perjury_history::recovery::{CONTROL_READS_MIN, Recovery, Task};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,6 +40,31 @@ impl Reading {
             self.at = target.max(self.at);
         }
         self.at < target && self.is_ended && self.silent_since.is_none()
+    }
+}
+
+/// The leader of each partition, and since when it was seen.
+#[derive(Debug, Default)]
+struct Terms(BTreeMap<i32, (String, Instant)>);
+
+impl Terms {
+    fn see(&mut self, leaders: BTreeMap<i32, String>, now: Instant) {
+        for (partition, leader) in leaders {
+            if self.0.get(&partition).is_none_or(|(known, _)| *known != leader) {
+                self.0.insert(partition, (leader, now));
+            }
+        }
+    }
+
+    /// Whether none of these partitions has got its leader within the last `length` of time.
+    fn have_lasted<'a>(
+        &self,
+        partitions: impl IntoIterator<Item = &'a i32>,
+        length: Duration,
+        now: Instant,
+    ) -> bool {
+        let mut terms = partitions.into_iter().filter_map(|partition| self.0.get(partition));
+        terms.all(|(_, since)| now.duration_since(*since) > length)
     }
 }
 
@@ -119,15 +145,38 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Like [`Reader::go_on`], and gives up once it has made no progress for `timeouts` under the same leaders. A new leader has to be
+    /// found, and to load what it serves.
+    async fn go_on_until_stuck(
+        &mut self,
+        wait: &mut Wait<'_>,
+        timeouts: Duration,
+    ) -> Result<bool, SessionError> {
+        let Shared { bootstrap, security, .. } = &*self.session.shared;
+        let mut probe = EndOffsetClient::new(bootstrap, &self.session.role.topic, security.clone());
+        let mut terms = Terms::default();
+        loop {
+            terms.see(probe.leaders().await, Instant::now());
+            let open = self.reached.iter().filter(|(at, one)| one.at < self.targets[at]);
+            if terms.have_lasted(open.map(|(partition, _)| partition), timeouts, Instant::now())
+                && wait.waited() > timeouts
+                && wait.control_reads() >= CONTROL_READS_MIN
+            {
+                return Ok(true);
+            }
+            let next_look = Instant::now() + SILENCE;
+            if !self.go_on(wait, |_| Instant::now() >= next_look).await? {
+                return Ok(false);
+            }
+        }
+    }
+
     /// Reads on while a control shows whether the cluster works, and records a log that stays unreadable.
     async fn go_on_with_control(&mut self, mut wait: Wait<'_>) -> Result<(), SessionError> {
         let shared = self.session.shared.clone();
         let timeouts = recovery::timeouts_of_reads(&shared.plan).max(STUCK);
-        let is_stuck =
-            |wait: &Wait<'_>| wait.waited() > timeouts && wait.control_reads() >= CONTROL_READS_MIN;
-        if !recovery::with_control(&shared, Control::AtTheEnd, self.go_on(&mut wait, is_stuck))
-            .await?
-        {
+        let reading = self.go_on_until_stuck(&mut wait, timeouts);
+        if !recovery::with_control(&shared, Control::AtTheEnd, reading).await? {
             return Ok(());
         }
         let open = self.furthest_of_open();
@@ -200,6 +249,19 @@ async fn read(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_election_begins_the_wait_anew_for_its_partition() {
+        let (began, mut terms) = (Instant::now(), Terms::default());
+        let leaders = |second: &str| [(0, "a:1".to_owned()), (1, second.to_owned())].into();
+        terms.see(leaders("a:1"), began);
+        terms.see(leaders("b:1"), began + STUCK / 2);
+        let later = began + STUCK + SILENCE;
+        terms.see(leaders("b:1"), later);
+        assert!(terms.have_lasted(&[0], STUCK, later));
+        assert!(!terms.have_lasted(&[0, 1], STUCK, later));
+        assert!(terms.have_lasted(&[0, 1], STUCK, later + STUCK / 2));
+    }
 
     #[test]
     fn an_end_that_a_new_leader_told_too_early_is_not_taken_for_the_end() {
