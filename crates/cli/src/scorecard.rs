@@ -106,12 +106,13 @@ fn findings(card: &Scorecard, store: &Path) -> Vec<String> {
         let published = breach.published.as_deref().map(|bug| {
             if told.insert(bug) { bug } else { "This is another form of the published bug above." }
         });
-        let text = format!(
-            "{}. {} {}",
-            breach.short_heading(),
-            published.or(breach.cause.as_deref()).unwrap_or_default(),
-            breach.repetition.and_then(Repetition::sentence).unwrap_or_default()
-        );
+        let heading = format!("{}.", breach.short_heading());
+        let sentences = [
+            Some(heading.as_str()),
+            published.or(breach.cause.as_deref()),
+            breach.repetition.and_then(Repetition::sentence),
+        ];
+        let text = Vec::from_iter(sentences.into_iter().flatten()).join(" ");
         lines.extend(
             wrapped(&text, COLUMNS - LABEL).iter().map(|line| format!("{:LABEL$}{line}", "")),
         );
