@@ -9,6 +9,9 @@ use std::time::{Duration, Instant};
 /// How many of a step's tests are listed, and from how many seconds on.
 const SLOWEST: usize = 5;
 const SLOW_S: f64 = 5.0;
+/// How much of a failed test's output is repeated at the end, which may be all that a CI service shows.
+const REPEATED_LINES: usize = 12;
+const REPEATED_CHARS: usize = 600;
 
 /// The results that a test program printed.
 #[derive(Debug, Default)]
@@ -19,11 +22,15 @@ pub(super) struct Tests {
     impossible: usize,
     failed: Vec<String>,
     seconds: Vec<(f64, String)>,
+    /// The beginning of what each failed test printed, and how many more lines of the last one are kept.
+    output: Vec<String>,
+    lines_left: usize,
 }
 
 impl Tests {
     /// Takes in a line of Rust's test harness.
     pub(super) fn read(&mut self, line: &str) {
+        self.keep_output(line);
         self.impossible += usize::from(line.contains("left out: "));
         if let Some(counts) = line.strip_prefix("test result: ") {
             let count = |what| counts.split_once(what)?.0.rsplit(' ').next()?.parse().ok();
@@ -40,6 +47,18 @@ impl Tests {
         }
         let took = result.strip_suffix("s>").and_then(|rest| rest.rsplit('<').next()?.parse().ok());
         self.seconds.extend(took.map(|seconds| (seconds, name.to_owned())));
+    }
+
+    fn keep_output(&mut self, line: &str) {
+        if line.starts_with("---- ") && line.ends_with(" stdout ----") {
+            self.lines_left = REPEATED_LINES;
+        } else if line == "failures:" {
+            self.lines_left = 0;
+        }
+        if self.lines_left > 0 && !line.is_empty() {
+            self.lines_left -= 1;
+            self.output.push(line.chars().take(REPEATED_CHARS).collect());
+        }
     }
 }
 
@@ -120,6 +139,7 @@ impl Steps {
                 .err()
                 .inspect(|error| println!("FAILED: {}: {error:#}", step.name));
             step.tests.failed.iter().for_each(|test| println!("  {test}"));
+            step.tests.output.iter().for_each(|line| println!("    {line}"));
         }
         let sum = |of: fn(&Tests) -> usize| steps.iter().map(|step| of(&step.tests)).sum::<usize>();
         println!(
@@ -147,6 +167,18 @@ mod tests {
         assert_eq!((tests.passed, tests.ignored, tests.impossible), (12, 3, 1));
         assert_eq!(tests.failed, ["d"]);
         assert_eq!(tests.seconds, [(12.5, "a::b".into()), (0.25, "d".into())]);
+    }
+
+    #[test]
+    fn the_beginning_of_each_failed_tests_output_is_kept() {
+        let mut tests = Tests::default();
+        let printed = format!(
+            "failures:\n\n---- a stdout ----\n{}---- b stdout ----\n\npanicked\n\nfailures:\n    a\n    b",
+            "long\n".repeat(50)
+        );
+        printed.lines().for_each(|line| tests.read(line));
+        assert_eq!(tests.output[..2], ["---- a stdout ----", "long"]);
+        assert_eq!(tests.output[REPEATED_LINES..], ["---- b stdout ----", "panicked"]);
     }
 
     #[test]
