@@ -2,8 +2,11 @@
 
 use crate::support::service::Service;
 use crate::support::{binary, ended, latest, stderr, stdout};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use flate2::read::GzDecoder;
 use perjury_evidence::OpenedBundle;
 use rand::{SeedableRng, rngs::StdRng};
+use regex::{Captures, Regex};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -24,7 +27,18 @@ pub(crate) fn is_stored(home: &Path, text: &str) -> bool {
 pub(crate) fn text(file: Vec<u8>) -> String {
     let members =
         |all: OpenedBundle| all.names().flat_map(|name| all.content(name).unwrap()).collect();
-    String::from_utf8(OpenedBundle::open(file.clone(), "").map_or(file, members)).unwrap()
+    unpacked(
+        &String::from_utf8(OpenedBundle::open(file.clone(), "").map_or(file, members)).unwrap(),
+    )
+}
+
+/// A page has its history as gzip in base64. That would hide a secret, and now and then spells a short word by chance.
+fn unpacked(text: &str) -> String {
+    let history = |found: &Captures<'_>| {
+        let packed = BASE64_STANDARD.decode(&found[1]).unwrap();
+        std::io::read_to_string(GzDecoder::new(packed.as_slice())).unwrap()
+    };
+    Regex::new(r#""jsonl":"([^"]*)""#).unwrap().replace_all(text, history).into_owned()
 }
 
 /// What every route of the latest run answers to the holder of a new link.

@@ -180,6 +180,9 @@ fn the_options_of_a_run_and_the_errors_of_its_driver_leave_only_on_request() {
     for whole in [preview, text(fs::read(home.join("all.zip")).unwrap())] {
         assert!(whole.contains(&printed) && whole.contains("sh driver.sh"));
     }
+    said(home, &[], &["evidence", "latest", "-o", "all.html", "--include-private", "--yes"], 0);
+    let page = text(fs::read(home.join("all.html")).unwrap());
+    assert!(page.lines().any(|row| row.starts_with(r#"{"index":"#) && row.contains(&printed)));
     assert!(said(home, &[], &["replay", "e.zip", "--yes"], 254).contains(include[4]));
 
     let planted = case.planted(&["replay"], is_usual);
