@@ -352,8 +352,8 @@ async fn work(
 ) -> Result<(FinalPhase, bool), Interruption> {
     let Common { cluster, means: Means { stop, console, .. }, current, early, .. } = common;
     let console = *console;
+    let in_sync = recovery::in_sync_at_first(&shared.plan, cluster).await;
     shared.recorder.record(Draft::note(RunPhase::Main))?;
-    let in_sync = recovery::partitions(&shared.plan, cluster, true);
     let main = async {
         match plan.scenario {
             None => main_phase(plan, common, shared).await,

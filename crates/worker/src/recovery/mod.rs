@@ -132,8 +132,7 @@ pub fn timeouts_ms(plan: &WorkerPlan) -> u64 {
 }
 
 /// The topic-partitions of the workload whose replicas are all in sync, or the others.
-#[must_use]
-pub fn partitions(plan: &WorkerPlan, cluster: &Cluster, are_in_sync: bool) -> BTreeSet<String> {
+fn partitions(plan: &WorkerPlan, cluster: &Cluster, are_in_sync: bool) -> BTreeSet<String> {
     let topics = plan.workload.topics(plan);
     let all = cluster
         .metadata()
@@ -145,8 +144,27 @@ pub fn partitions(plan: &WorkerPlan, cluster: &Cluster, are_in_sync: bool) -> BT
         .collect()
 }
 
-/// Shows that everything works again, records the result and closes the clients. All faults are healed. `in_sync` has the
-/// [`partitions`] that were in sync before the first.
+/// Those that are in sync before the first fault. The cluster's metadata is polled, so it may not have topics that were just created.
+pub async fn in_sync_at_first(plan: &WorkerPlan, cluster: &Cluster) -> BTreeSet<String> {
+    const LIMIT: Duration = Duration::from_secs(2);
+    let topics = plan.workload.topics(plan);
+    let seen = async {
+        loop {
+            let known = cluster.metadata().partitions;
+            if topics.iter().all(|own| known.iter().any(|one| one.topic == own.topic)) {
+                break;
+            }
+            tokio::time::sleep(PAUSE / 4).await;
+        }
+    };
+    if tokio::time::timeout(LIMIT, seen).await.is_err() {
+        tracing::warn!("the metadata lacks a topic of the run, so its replicas are not checked");
+    }
+    partitions(plan, cluster, true)
+}
+
+/// Shows that everything works again, records the result and closes the clients. All faults are healed. `in_sync` is from
+/// [`in_sync_at_first`].
 ///
 /// # Errors
 /// When an event cannot be recorded, or no new client can be made.

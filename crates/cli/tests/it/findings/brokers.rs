@@ -35,11 +35,11 @@ fn a_broker_that_is_aborted_from_outside_makes_the_run_invalid() {
     assert_eq!(signatures(&ran.report), ["broker-crash"]);
     assert!(ran.report["story"].to_string().contains("signal 6"), "{}", ran.report["story"]);
 
-    // In a watch, restarts are the operator's own.
+    // In a watch, restarts are the operator's own, but the broker's replicas have to be back by its end.
     let history = std::fs::read_to_string(latest(store.path()).join("history.jsonl")).unwrap();
     let mut watched = Recording::of(&history);
     watched.0[0]["plan"]["watch"] = serde_json::json!({});
-    assert_eq!(signatures(&watched.report()), [""; 0]);
+    assert_eq!(signatures(&watched.report()), ["stuck-replica"]);
 }
 
 #[test]
