@@ -107,8 +107,10 @@ fn findings(card: &Scorecard, store: &Path) -> Vec<String> {
             if told.insert(bug) { bug } else { "This is another form of the published bug above." }
         });
         let heading = format!("{}.", breach.short_heading());
+        let logged = breach.logged.as_ref().map(|error| format!("Brokers logged {error}."));
         let sentences = [
             Some(heading.as_str()),
+            logged.as_deref(),
             published.or(breach.cause.as_deref()),
             breach.repetition.and_then(Repetition::sentence),
         ];

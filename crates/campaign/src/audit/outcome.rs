@@ -110,9 +110,9 @@ impl Outcome {
         let remote =
             history.filter(|_| turn.is_tiered).and_then(RemoteOffsets::of).unwrap_or_default();
         for (breach, promises) in &mut all {
-            promises.extend(
-                tiers::is_broken_by(breach, &report, &remote).then_some(Promise::TieredStorage),
-            );
+            let is_remote = history
+                .is_some_and(|history| tiers::is_broken_by(breach, &report, history, &remote));
+            promises.extend(is_remote.then_some(Promise::TieredStorage));
         }
         let logged = report.findings.iter().filter(|one| one.anomaly == BROKER_EXCEPTION.name);
         Outcome {

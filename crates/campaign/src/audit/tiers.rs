@@ -9,8 +9,10 @@ use super::threats::Threat;
 use super::{Audit, Turn};
 use perjury_checker::Report;
 use perjury_history::note::{FinalReads, RunNote};
+use perjury_history::recovery::{Recovery, Task};
 use perjury_history::tiers::RemoteOffsets;
 use perjury_history::{History, Note};
+use perjury_report::catalogue::recovery::UNREADABLE_LOG;
 use perjury_run::{Promise, RunPlan};
 use perjury_worker::plan::{FaultKind, Target, Workload};
 
@@ -86,11 +88,23 @@ pub(super) fn reads(history: &History, remote: &RemoteOffsets) -> u64 {
 }
 
 /// Whether a finding is about a record that was only remote, and no other cause of it is proved.
-pub(super) fn is_broken_by(breach: &Breach, report: &Report, remote: &RemoteOffsets) -> bool {
+pub(super) fn is_broken_by(
+    breach: &Breach,
+    report: &Report,
+    history: &History,
+    remote: &RemoteOffsets,
+) -> bool {
     let cases = report.anomalies.get(&breach.anomaly).filter(|_| breach.cause.is_none());
     let mut examples = cases.into_iter().flat_map(|cases| &cases.examples);
-    examples.any(|one| {
-        one.key.as_deref().zip(one.offset).is_some_and(|(key, offset)| remote.has(key, offset))
+    // An example has no offset if the read got stuck in several partitions.
+    let is_stuck_in_remote = || {
+        let recoveries = (0..history.len()).filter_map(|row| Recovery::at(history, row));
+        let stalls = recoveries.flat_map(|one| one.stalls).filter(|one| one.task == Task::ReadBack);
+        stalls.flat_map(|one| one.offsets).any(|(key, offset)| remote.has(&key, offset))
+    };
+    examples.any(|one| match one.key.as_deref().zip(one.offset) {
+        Some((key, offset)) => remote.has(key, offset),
+        None => breach.anomaly == UNREADABLE_LOG.name && is_stuck_in_remote(),
     })
 }
 
@@ -107,7 +121,7 @@ mod tests {
         let report = perjury_run::CheckConfig::default().check(&history);
         let remote = RemoteOffsets::of(&history).unwrap();
         let (breach, _) = breaches("a/1", &report, Workload::Queue, 0).remove(0);
-        let is_broken = is_broken_by(&breach, &report, &remote);
+        let is_broken = is_broken_by(&breach, &report, &history, &remote);
         (breach.anomaly, is_broken, reads(&history, &remote))
     }
 
@@ -119,5 +133,12 @@ mod tests {
             ("unreadable-log".into(), true, 0)
         );
         assert_eq!(judged("unexplained/torn-index-cache"), ("broker-crash".into(), false, 4_454));
+    }
+
+    /// Recorded on Kafka 3.6.0 under short reads.
+    #[test]
+    fn a_read_that_is_stuck_in_several_remote_logs_breaks_the_promise() {
+        let (anomaly, is_broken, _) = judged("unexplained/unreadable-remote-segments");
+        assert_eq!((anomaly.as_str(), is_broken), ("unreadable-log", true));
     }
 }
