@@ -7,7 +7,14 @@ use serde_json::Value;
 /// Sends outlast an election. When one times out, librdkafka raises its epoch and may write another batch twice (its issue 4953).
 const PATIENT: [&str; 2] = ["--send-timeout", "60s"];
 
+/// The report of a run that read every log to its end.
 fn run(args: &[&str]) -> Value {
+    let report = report_of(args);
+    assert_eq!(report["coverage"]["final_read"], "completed", "{report:#}");
+    report
+}
+
+fn report_of(args: &[&str]) -> Value {
     let _turn = alone();
     let store = tempfile::tempdir().unwrap();
     let output = ended(
@@ -19,7 +26,6 @@ fn run(args: &[&str]) -> Value {
     let said = stderr(&output);
     let report: Value = serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|error| panic!("no JSON ({error}): {said}"));
-    assert_eq!(report["coverage"]["final_read"], "completed", "{said}\n{report:#}");
     assert!(said.contains("has yet to listen on its Kafka port"), "{said}");
     let history = std::fs::read_to_string(latest(store.path()).join("history.jsonl")).unwrap();
     for seen in ["\"milestone\"", "\"raft-state\"", "Kafka Server started"] {
@@ -331,10 +337,11 @@ fn a_short_read_leaves_a_remote_segment_unreadable_only_on_the_release_with_that
     let shown = ["3.6.0", "4.4.0"].map(|version| {
         let mut args = Vec::from_iter(options.split_whitespace());
         args.extend(["--cluster-version", version, "--schedule", "store-short-read at 36s for 2s"]);
-        let report = run(&args);
-        (report["coverage"]["faults_witnessed"] == 1, count(&report, "unreadable-log"))
+        let report = report_of(&args);
+        assert_eq!(report["coverage"]["faults_witnessed"], 1, "{report:#}");
+        (report["coverage"]["final_read"].clone(), count(&report, "unreadable-log"))
     });
-    assert_eq!(shown, [(true, 1), (true, 0)]);
+    assert_eq!(shown, [("incomplete".into(), 1), ("completed".into(), 0)]);
 }
 
 fn recorded(name: &str) -> Value {

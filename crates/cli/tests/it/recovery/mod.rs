@@ -71,10 +71,10 @@ fn finding_of(defect: &str, workload: &str) -> (String, String) {
     let [finding] = &report["findings"].as_array().unwrap()[..] else {
         panic!("{:#}", report["findings"])
     };
-    let signature = finding["signature"].as_str().unwrap();
+    let anomaly = finding["anomaly"].as_str().unwrap();
     (
-        signature.into(),
-        report["anomalies"][signature]["examples"][0]["sentence"].as_str().unwrap().into(),
+        finding["signature"].as_str().unwrap().into(),
+        report["anomalies"][anomaly]["examples"][0]["sentence"].as_str().unwrap().into(),
     )
 }
 
@@ -83,7 +83,7 @@ fn finding_of(defect: &str, workload: &str) -> (String, String) {
 fn consumers_that_stall_are_stuck() {
     let (signature, sentence) = finding_of("stalled-consumer", "queue");
     assert!(
-        signature == "stuck-consumer" && sentence.ends_with("A new client was stuck too."),
+        signature == "client-withheld-records" && sentence.ends_with("A new client was stuck too."),
         "{signature}: {sentence}"
     );
 }
