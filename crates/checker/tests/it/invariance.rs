@@ -153,13 +153,23 @@ fn healthy_traffic_on_another_partition_changes_nothing() {
 #[test]
 fn healthy_traffic_on_the_same_partition_changes_nothing() {
     // New records prove more if they take used offsets after an unclean election, or bound those that nobody was told.
-    holds("same-partition", |one| {
-        Some(with_traffic(
-            one.rows,
-            "t-0",
-            one.end.filter(|_| !one.features.unclean && !one.features.blind)?,
-        ))
+    holds("same-partition", |Sample { mut rows, features, end }| {
+        let end = end.filter(|_| !features.unclean && !features.blind)?;
+        // They also do if an unanswered transaction may have written the last record, since its marker needs the next offset.
+        let (mut is_read, mut was_told) = (false, false);
+        each_value(&mut rows, |key, offset, is_told, _| {
+            if (key, offset) == ("t-0", Some(end - 1)) {
+                is_read |= !is_told;
+                was_told |= is_told;
+            }
+        });
+        let may_lack_marker = is_read && !was_told && rows.iter().any(is_unanswered_transaction);
+        (!may_lack_marker).then(|| with_traffic(rows, "t-0", end))
     });
+}
+
+fn is_unanswered_transaction(row: &Value) -> bool {
+    row["type"] == "info" && row["f"] == "txn"
 }
 
 #[test]
@@ -205,7 +215,9 @@ fn each_value(rows: &mut [Value], mut each: impl FnMut(&str, Option<i64>, bool, 
 fn repeating_the_values_that_offsets_identify_changes_nothing() {
     holds("repeated-values", |Sample { mut rows, features, .. }| {
         let mut seen = BTreeMap::<(String, i64), (BTreeSet<i64>, bool)>::new();
+        let mut lacks_offsets = false;
         each_value(&mut rows, |key, offset, is_told, value| {
+            lacks_offsets |= is_told && offset.is_none();
             if let Some((offset, value)) = offset.zip(value.as_i64()) {
                 let (offsets, was_told) = seen.entry((key.into(), value)).or_default();
                 offsets.insert(offset);
@@ -217,6 +229,14 @@ fn repeating_the_values_that_offsets_identify_changes_nothing() {
         seen.retain(|(key, _), (offsets, was_told)| {
             *was_told && offsets.len() == 1 && taken.insert((key.clone(), offsets.clone()))
         });
+        // Only a read of its own values shows that a transaction has ended. Until then, it may hide the records that have no offsets.
+        if lacks_offsets {
+            let mut open = rows.clone();
+            open.retain(is_unanswered_transaction);
+            each_value(&mut open, |key, _, _, value| {
+                value.as_i64().and_then(|value| seen.remove(&(key.into(), value)));
+            });
+        }
         each_value(&mut rows, |key, _, _, value| {
             if let Some(old) = value.as_i64().filter(|old| seen.contains_key(&(key.into(), *old))) {
                 *value = json!(900_000 + old % 2);
