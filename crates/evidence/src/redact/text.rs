@@ -8,7 +8,7 @@ use perjury_history::formats::SOURCE;
 use perjury_history::printed::QUOTATION;
 use perjury_history::{Event, FileFormat, Header, Mop, OpError, Payload, Process};
 use perjury_secrets::Secrets;
-use regex::Regex;
+use regex::{Captures, Regex};
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 use std::sync::LazyLock;
@@ -18,8 +18,20 @@ pub(crate) const WORD_CHARS_MIN: usize = 3;
 
 /// An absolute path of at least two components; the last one says what it is, the others whose machine it is.
 static PATH: LazyLock<Option<Regex>> = LazyLock::new(|| {
-    Regex::new(r#"(^|[\s"'=(\[,:])(?:/[A-Za-z0-9._@+~-]+)+/([A-Za-z0-9._@+~-]+)"#).ok()
+    Regex::new(r#"(^|[\s"'=(\[,:])((?:/[A-Za-z0-9._@+~-]+)+)/([A-Za-z0-9._@+~-]+)"#).ok()
 });
+
+/// Where Node.js and Python install libraries. These names are the same on every machine, and tell a library's crash from its driver's.
+const LIBRARY_FOLDERS: [&str; 3] = ["node_modules", "site-packages", "dist-packages"];
+
+/// What replaces a match of [`PATH`].
+fn without_folders(found: &Captures<'_>) -> String {
+    let (before, folders, file) = (&found[1], &found[2], &found[3]);
+    match folders.split('/').find(|folder| LIBRARY_FOLDERS.contains(folder)) {
+        Some(libraries) => format!("{before}<path>/{libraries}/<path>/{file}"),
+        None => format!("{before}<path>/{file}"),
+    }
+}
 
 /// Removes the lines of files that these texts quote. They were not understood, so no dictionary has their words.
 fn unquote(value: &mut Value) {
@@ -82,7 +94,7 @@ impl Cleaner {
         if self.dictionary.redaction.hosts
             && let Some(path) = PATH.as_ref()
         {
-            out = path.replace_all(&out, "${1}<path>/${2}").into_owned();
+            out = path.replace_all(&out, without_folders).into_owned();
         }
         out
     }

@@ -189,6 +189,19 @@ fn the_hosts_of_clients_are_redacted_and_still_tell_their_clocks_apart() {
 }
 
 #[test]
+fn a_redacted_stack_trace_still_shows_that_a_library_crashed() {
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+    let path = root.join("../../histories/client-crash/uncaught-in-a-timer.jsonl");
+    let options = EvidenceOptions { redaction: all(), ..EvidenceOptions::default() };
+    let made = bundle(Source::history(&path).unwrap(), &options, None).unwrap();
+    assert_eq!(made.manifest.anomaly.as_deref(), Some("client-crash"));
+    let open = OpenedBundle::open(made.bytes, "x.zip").unwrap();
+    let text = String::from_utf8(open.history().unwrap().to_vec()).unwrap();
+    assert!(text.contains("(<path>/node_modules/<path>/index.js:67:11)"), "{text}");
+    assert!(!text.contains("/app/"), "{text}");
+}
+
+#[test]
 fn the_page_alone_is_verified_and_small() {
     let key = SecretKey::generate().unwrap();
     let (_dir, source) = support::run_source();
