@@ -257,7 +257,10 @@ impl Defect {
             Defect::CircularRead => &[&["PL-2-cycle-exists", "early-read"]],
             Defect::CircularWrite => &[&["PL-1-cycle-exists", "G1c", "PL-2-cycle-exists"]],
             Defect::ResurrectedWrite => &[SKIPS, &["stale-read", "torn-transaction"]],
-            Defect::ForgetRead => &[SKIPS, &["stale-read", "torn-transaction", "unseen"]],
+            // If the hole falls between two polls of every reader, only the final read proves the loss.
+            Defect::ForgetRead => {
+                &[SKIPS, &["stale-read", "torn-transaction", "unseen", "lost-tail"]]
+            }
             Defect::UnseenTail => &[&["stale-read", "truncated-log"]],
             Defect::PhantomRead => &[&["unseen", "lost-write"]],
             Defect::CorruptRecord => &[],
