@@ -10,9 +10,10 @@ use anyhow::{Result, ensure};
 const HISTORIES: u64 = 100_000;
 
 /// How many cases the suite's own tests try with `--full`.
-pub(super) const MORE_CASES: [(&str, &str); 7] = [
+pub(super) const MORE_CASES: [(&str, &str); 8] = [
     ("PERJURY_ALL_CASES", "1"),
     ("PERJURY_CHECK_FUZZ_COPIES", "40"),
+    ("PERJURY_DAMAGE_ROUNDS", "3"),
     ("PERJURY_FUZZ_CASES", "150000"),
     ("PERJURY_HISTORIES", "1000"),
     ("PERJURY_SETTINGS_SEEDS", "3"),

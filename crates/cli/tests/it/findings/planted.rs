@@ -1,4 +1,4 @@
-//! Damage that is planted in the recording of a known bug is a new finding. `PERJURY_SEED` chooses other places, and `PERJURY_FUZZ_CASES`
+//! Damage that is planted in the recording of a known bug is a new finding. `PERJURY_SEED` chooses other places, and `PERJURY_DAMAGE_ROUNDS`
 //! plants each kind that often.
 
 use super::{
@@ -103,7 +103,7 @@ fn plant(run: &mut Recording, damage: Damage, (at, (key, value)): &(usize, Recor
 fn unrelated_damage_in_the_recording_of_a_known_bug_is_a_new_finding() {
     let seed = std::env::var("PERJURY_SEED").map_or(1, |n| n.parse().unwrap());
     let (mut rng, mut hidden, mut planted) = (StdRng::seed_from_u64(seed), Vec::new(), 0);
-    let times = std::env::var("PERJURY_FUZZ_CASES").map_or(1, |n| n.parse().unwrap());
+    let times = std::env::var("PERJURY_DAMAGE_ROUNDS").map_or(1, |n| n.parse().unwrap());
     let files = BTreeSet::from_iter(
         std::fs::read_dir(RECORDINGS).unwrap().map(|file| file.unwrap().file_name()),
     );
@@ -134,6 +134,12 @@ fn unrelated_damage_in_the_recording_of_a_known_bug_is_a_new_finding() {
             let among =
                 if matches!(damage, Damage::LostEnd) && !last.is_empty() { &last } else { &intact };
             let (mut damaged, record) = (run.clone(), among.choose(&mut rng).expect(name));
+            // Outside a transaction, a send may fail although some of its records were written.
+            let row = &run.0[record.0];
+            let is_partial = row["f"] == "send" && acknowledged(row) != sent(row);
+            if matches!(damage, Damage::AbortedRead) && is_partial {
+                continue;
+            }
             plant(&mut damaged, damage, record);
             let (code, text) = check(&damaged);
             let report: Value = text.parse().unwrap();
