@@ -5,7 +5,7 @@
 //! 2. *lost* if a watch has found its topic gone, or if reads prove that (see `facts::losses`, `facts::passed_over` and `facts::last_values`);
 //! 3. if the log was seen to start after it: *removed* if retention, compaction or a deletion allowed that by then, else *lost*. A watch
 //!    goes by the retention that it began with;
-//! 4. *removed* if a client asked to delete it or its topic;
+//! 4. *removed* if a client asked to delete its topic, or to delete it and the final read does not show the log starting before it;
 //! 5. if the final read came by its offset, or read the whole log: *removed* if compaction allows that, else *lost*;
 //! 6. in a history without a final read, by the last look at its offset: *present*, *lost* if another record took its place, or
 //!    *removed* if reads passed it and compaction allows that;

@@ -90,7 +90,8 @@ impl Log<'_> {
             beyond.get(beyond.partition_point(|start| start.row < writer))
         });
         let Some(start) = start else {
-            return (self.is_topic_deleted || is_deleted(None)).then_some(Fate::Removed);
+            let is_removed = is_deleted(None) && !offset.is_some_and(|at| self.stayed_below(at));
+            return (self.is_topic_deleted || is_removed).then_some(Fate::Removed);
         };
         let by = Some(start.row);
         if is_deleted(by) {
@@ -102,6 +103,15 @@ impl Log<'_> {
                 .map_or(Fate::Removed, |to| Fate::Lost(Proof::Shortened(to))),
             None => self.compacted(slot).unwrap_or(Fate::Lost(Proof::Start(*start))),
         })
+    }
+
+    /// Whether the log start offset was at most this one when the final read began and after it had ended. A deletion moves that
+    /// offset, so none has reached the record here, whatever clients requested. A follower has a start offset of its own.
+    fn stayed_below(&self, offset: i64) -> bool {
+        let reported = self.read.and_then(|read| read.beginnings.get(&self.name));
+        reported.is_some_and(|start| *start <= offset)
+            && self.seen.span().is_some_and(|(lowest, _)| lowest <= offset)
+            && !self.ctx.promises.reads_from_followers()
     }
 
     /// The fate of a record that the final read did not return.

@@ -8,6 +8,7 @@ use rand::seq::IndexedRandom;
 use rand::{SeedableRng, rngs::StdRng};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 #[derive(Debug, Clone, Copy)]
 enum Damage {
@@ -155,4 +156,33 @@ fn unrelated_damage_in_the_recording_of_a_known_bug_is_a_new_finding() {
         }
     }
     assert!(hidden.is_empty() && planted > 80, "seed {seed}, of {planted}:\n{}", hidden.join("\n"));
+}
+
+/// A request to delete the records of this partition below offset 111 got no answer, and the log starts at 0 to the end.
+#[test]
+fn a_deletion_excuses_a_missing_record_only_if_the_log_may_start_after_it() {
+    let (run, key) = (Recording::named("power-loss-of-a-former-follower"), "perjury-admin-1");
+    let fate_of_90 = |missing: Range<i64>, start: i64| {
+        let (mut run, from) = (run.clone(), run.final_read());
+        for row in &mut run.0[from..] {
+            polls_of(row, key).for_each(|records| {
+                records.retain(|one| !missing.contains(&one[0].as_i64().unwrap()));
+            });
+            if let Some(reported) = row.pointer_mut(&format!("/value/beginnings/{key}")) {
+                *reported = json!(start);
+            }
+        }
+        let report = run.report();
+        let page = items(&report["ledger"]["partitions"]).find(|one| one["key"] == key).unwrap();
+        let has_it = |range: &Value| range[0].as_i64() <= Some(90) && Some(90) <= range[1].as_i64();
+        let is_its = |fate: &&str| items(&page["offsets"][fate]["ranges"]).any(has_it);
+        Vec::from_iter(["present", "lost", "removed", "undetermined"].into_iter().filter(is_its))
+    };
+    assert_eq!(fate_of_90(0..0, 0), ["present"]);
+    assert_eq!(fate_of_90(90..91, 0), ["lost"]);
+    assert_eq!(fate_of_90(0..111, 111), ["removed"]);
+    // The request was carried out while the final read was under way.
+    assert_eq!(fate_of_90(90..111, 111), ["removed"]);
+    // It was carried out, and a new leader that had not learnt of it reported the start.
+    assert_eq!(fate_of_90(0..111, 0), ["removed"]);
 }
