@@ -128,6 +128,13 @@ fn what_the_specification_explains_is_no_loss_in_the_ledger() {
     }
 }
 
+/// The search gives up on this history, so it cannot correct the ledger.
+#[test]
+fn a_record_with_a_repeated_value_and_no_offset_may_have_expired() {
+    let report = judge(&generate(43_034).jsonl_with_claims());
+    assert_eq!((report.verdict, contradiction(&report)), (Verdict::Valid, None));
+}
+
 #[test]
 fn knowing_less_never_accuses() {
     let mut wrong = Wrong::default();

@@ -176,9 +176,14 @@ impl Log<'_> {
     /// Whether the start of the log may have overtaken the final read, which then missed the record or was reset past it.
     fn may_be_overtaken(&self, record: Record, read: &FinalRead) -> bool {
         let ctx = self.ctx;
-        let may_have_expired =
-            || ctx.beginnings().explain(ctx, self.id, record.slot, Some(read.end)).is_some();
-        let Some(&start) = read.beginnings.get(&self.name) else { return may_have_expired() };
+        let start = read.beginnings.get(&self.name).copied();
+        // The offsets of other records with its value say nothing about this one, which may have been the oldest.
+        let may_be_anywhere = record.is_shared && record.offset.is_none();
+        let may_have_expired = || {
+            (may_be_anywhere && (ctx.is_removing || start > Some(0)))
+                || ctx.beginnings().explain(ctx, self.id, record.slot, Some(read.end)).is_some()
+        };
+        let Some(start) = start else { return may_have_expired() };
         match record.offset {
             _ if start == 0 => false,
             Some(offset) if start <= offset => {
