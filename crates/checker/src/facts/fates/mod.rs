@@ -278,7 +278,10 @@ impl Log<'_> {
             }
         }
         let mut shared = irregular.acknowledged.clone();
-        shared.sort_by_key(|record| (record.slot, record.offset.is_none()));
+        // If there are too few copies, the missing ones are those that were allowed to get lost.
+        shared.sort_by_key(|record| {
+            (record.slot, record.offset.is_none().then(|| !self.ctx.lasts(record.writer)))
+        });
         for records in shared.chunk_by(|one, other| one.slot == other.slot) {
             let attempts = irregular.attempts.get(&records[0].slot).copied().unwrap_or(0);
             self.account_shared(&mut page, records, attempts);
