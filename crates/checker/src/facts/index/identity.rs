@@ -41,16 +41,17 @@ impl Uses {
             let &[row] = &self.placed.get(&offset)?[..] else { return None };
             // Where its own record may be gone, another send may have left the one that was polled there.
             let may_be_gone = may_be_cut || !promises.durable(promises.acks(history, row));
-            let is_doubtful = |poll: &usize| {
-                unplaced > 0
-                    || history.kind(row) != Kind::Ok
-                    || (may_be_cut && Some(*poll) < history.pair(row))
-            };
-            (!(may_be_gone && self.polled.get(&Some(offset)).is_some_and(is_doubtful)))
+            let is_doubtful = unplaced > 0 || history.kind(row) != Kind::Ok;
+            (!(may_be_gone && is_doubtful && self.polled.contains_key(&Some(offset))))
                 .then_some((row, offset))
         };
-        let strays =
-            self.polled.keys().flatten().filter(|offset| !self.placed.contains_key(offset)).count();
+        // A poll that came before every send that was told its offset saw a log that was cut since, and the record of another send.
+        let is_stray = |(offset, poll): &(&Option<i64>, &usize)| {
+            let is_later = |row: &usize| may_be_cut && Some(**poll) < history.pair(*row);
+            let told = offset.and_then(|offset| self.placed.get(&offset));
+            told.is_none_or(|rows| rows.iter().all(is_later))
+        };
+        let strays = self.polled.iter().filter(is_stray).count();
         let mut all = Vec::from_iter(self.placed.keys().copied().filter_map(owner));
         all.retain(|(row, _)| strays == 0 || (!may_be_cut && promises.writes_once(history, *row)));
         // A record at an offset that nobody was told needs a send that it can be a copy of.
