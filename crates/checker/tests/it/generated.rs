@@ -7,6 +7,7 @@ use crate::invariance::{contradiction, traffic};
 use perjury_checker::{Options, Report, Verdict, check};
 use perjury_history::{Acks, ReadOptions, jsonl};
 use perjury_spec::moves::{self, FORMER_LEADER};
+use perjury_spec::trace::{Partition, Request};
 use perjury_spec::{
     Decision, Features, Generated, Omission, Plant, Rare, decide, generate, generate_with,
 };
@@ -135,6 +136,13 @@ fn a_record_with_a_repeated_value_and_no_offset_may_have_expired() {
     assert_eq!((report.verdict, contradiction(&report)), (Verdict::Valid, None));
 }
 
+/// The search gives up on this one too. Three sends of a value have left two records, and one of them had acks=0.
+#[test]
+fn of_equal_records_without_offsets_the_one_that_may_be_lost_is_the_missing_one() {
+    let report = judge(&generate(67_153).jsonl_without(Omission::Offsets, 67_153));
+    assert_ne!(report.verdict, Verdict::Invalid);
+}
+
 #[test]
 fn knowing_less_never_accuses() {
     let mut wrong = Wrong::default();
@@ -163,10 +171,28 @@ fn a_process_that_polls_on_after_a_lost_answer_is_not_accused() {
     assert_eq!(wrong.count(), 0, "\n{}", wrong.list());
 }
 
+/// Seeds beyond those of CI whose planted answer is a hole after an election, a missing record without an offset beside a transaction, or a
+/// repeated value at an offset that a later send got after an unclean election.
+const KEPT_PLANTED: [u64; 6] = [2_392, 26_898, 4_603, 18_473, 31_089, 62_979];
+
+/// Whether the final read skips an offset, although the log has no transaction markers and is not compacted.
+fn has_hole(partition: &Partition) -> bool {
+    let reader = partition.operations.last().expect("the final read").process;
+    let own = partition.operations.iter().filter(|one| one.process == reader);
+    let read = Vec::from_iter(own.flat_map(|one| match &one.request {
+        Request::Poll(_, _, records) => &records[..],
+        _ => &[],
+    }));
+    !partition.topic.compacted
+        && partition.writes().all(|(send, _)| send.transaction.is_none())
+        && read.windows(2).any(|pair| pair[0].offset + 1 < pair[1].offset)
+}
+
 #[test]
 fn a_wrong_answer_is_convicted_only_if_no_execution_gives_it_and_then_nearly_always() {
     let (mut missed, mut accused, mut illegal) = (Wrong::default(), Wrong::default(), 0);
-    for (seed, plant) in seeds().zip(Plant::ALL.into_iter().cycle()) {
+    for seed in seeds().chain(KEPT_PLANTED.into_iter().filter(|seed| !seeds().contains(seed))) {
+        let plant = Plant::ALL[usize::try_from(seed).unwrap() % Plant::ALL.len()];
         let Some(broken) = generate(seed).plant(plant, seed) else { continue };
         let text = broken.jsonl_with_claims();
         let (what, report) = (format!("{plant:?}"), at_real_size(&text, seed));
@@ -184,9 +210,7 @@ fn a_wrong_answer_is_convicted_only_if_no_execution_gives_it_and_then_nearly_alw
                 if [&moves::UNCLEAN_ELECTION, &moves::LEADER_LOST]
                     .iter()
                     .any(|one| moves.contains(one))
-                    && report
-                        .violations()
-                        .all(|(_, one)| one.rule.contains("stayed at their offsets")) => {}
+                    && broken.trace.partitions.iter().any(has_hole) => {}
             (Decision::Legal(_), Verdict::Invalid) => accused.add(&what, seed, &text, &report),
             _ => {}
         }

@@ -5,7 +5,7 @@ use super::{Call, World};
 use crate::trace::{
     Change, Consumer, Destination, Leader, Operation, Outcome, Request, Reset, Row,
 };
-use perjury_history::IsolationLevel::ReadCommitted;
+use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use serde_json::{Map, Value, json};
 
 /// The one group.
@@ -347,9 +347,15 @@ impl World {
         for at in all {
             let (start, end) =
                 (offset(self.partitions[at].start), offset(self.partitions[at].high_watermark));
+            // A history does not say whether its target is the last stable offset or the high watermark. They are the same once every
+            // transaction has ended.
+            let may_be_open = self.out.trace.partitions[at]
+                .writes()
+                .any(|(send, _)| send.transaction.is_some() && send.outcome == Outcome::Unknown);
+            let level = if may_be_open { isolation } else { ReadUncommitted };
             let told = [
                 Request::Beginning(start),
-                Request::End(isolation, Leader::Current, end),
+                Request::End(level, Leader::Current, end),
                 Request::Position(consumer, end),
             ];
             let outcome = Outcome::Ok;
