@@ -15,6 +15,8 @@ use tokio::time::Instant;
 
 /// After this long without a step, the work on a record is taken to be done. The first step may take three times as long.
 const DONE: Duration = Duration::from_millis(400);
+/// An application that collects a batch for a while has not committed its record yet. It gets this long for the first step.
+const BATCHING_MAX: Duration = Duration::from_secs(6);
 const GLANCE: Duration = Duration::from_millis(3);
 /// How late a fault may be that is aimed at the records in hand.
 pub(crate) const REACTION: Duration = Duration::from_millis(40);
@@ -65,7 +67,7 @@ async fn one_record(fixture: &mut Fixture<'_>, traps_writes: bool) -> Result<(),
     if !is_job {
         fixture.feed(1);
     }
-    let (began, mut seen) = (Instant::now(), steps(fixture));
+    let (began, mut seen, mut first_step) = (Instant::now(), steps(fixture), None);
     let mut until =
         began + fixture.job.map_or(3 * DONE, |job| fixture.patience + 2 * job.longest_run);
     // No ticks: a command that reads the results might write too, or wait for a stopped process.
@@ -79,8 +81,14 @@ async fn one_record(fixture: &mut Fixture<'_>, traps_writes: bool) -> Result<(),
         } else if has_written {
             tap.signal(ProcessSignal::Continue);
         }
-        if std::mem::replace(&mut seen, steps(fixture)) != seen && !is_job {
-            until = (Instant::now() + DONE).min(began + 10 * DONE);
+        if is_job {
+            continue;
+        }
+        let now = Instant::now();
+        if std::mem::replace(&mut seen, steps(fixture)) != seen {
+            until = (now + DONE).min(*first_step.get_or_insert(now) + 10 * DONE);
+        } else if first_step.is_none() && !fixture.is_committed() {
+            until = until.max(now + DONE).min(began + BATCHING_MAX);
         }
     }
     if trap.map(drop).is_some() && !fixture.is_hit() {

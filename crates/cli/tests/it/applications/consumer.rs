@@ -8,7 +8,7 @@ use std::io::{Read, Write};
 use std::time::Duration;
 
 /// The command that runs it. The modes are `right`, `no-flush`, `latest`, `stuck`, `file`, `uncommitted`, `seen-first`, `worker`,
-/// `webhook`, `cold-start`, `one-ahead`, `deaf`, `locked`, `job` and `hasty-job`.
+/// `batching`, `webhook`, `cold-start`, `one-ahead`, `deaf`, `locked`, `job` and `hasty-job`.
 pub(crate) fn command(mode: &str) -> String {
     let this = std::env::current_exe().unwrap();
     let name = "applications::consumer::main";
@@ -57,6 +57,23 @@ fn worker(mut config: ClientConfig, dir: &str) {
         // As if the interval had ended just now.
         if std::env::var("COMMIT_AT") == Ok(order.offset().to_string()) {
             let _ = consumer.commit_consumer_state(CommitMode::Async);
+        }
+    }
+}
+
+/// Writes and commits what it has collected when no order has come for two seconds.
+fn batching(config: &ClientConfig, dir: &str) {
+    let consumer: BaseConsumer = config.create().unwrap();
+    consumer.subscribe(&["orders"]).unwrap();
+    let mut batch = String::new();
+    loop {
+        match consumer.poll(Duration::from_secs(2)) {
+            Some(Ok(order)) => batch.extend([order.payload_view::<str>().unwrap().unwrap(), "\n"]),
+            None if !batch.is_empty() => {
+                append(&format!("{dir}/invoices"), &std::mem::take(&mut batch));
+                let _ = consumer.commit_consumer_state(CommitMode::Sync);
+            }
+            _ => {}
         }
     }
 }
@@ -127,6 +144,9 @@ fn main() {
     let dir = std::env::var("PERJURY_DIR").unwrap();
     if mode == "worker" {
         return worker(config, &dir);
+    }
+    if mode == "batching" {
+        return batching(&config, &dir);
     }
     if mode.ends_with("job") {
         return job(&config, &dir, mode == "hasty-job");

@@ -66,6 +66,13 @@ fn a_kill_between_two_writes_to_files_leaves_a_wrong_state_that_exports_do_not_q
 }
 
 #[test]
+fn the_writes_of_an_application_that_waits_for_a_batch_are_reached() {
+    let options = ["--effects", "file:{dir}/invoices", "--at", "kill-after-write@2"];
+    let (code, report) = Home::new().sweep(&command("batching"), &[&SMALL, &options]);
+    assert_eq!(code, 0, "{report:#}");
+}
+
+#[test]
 fn a_pause_meets_a_worker_with_all_but_the_first_record_in_its_queue() {
     let home = Home::new();
     let options = ["--effects", "file:{dir}/invoices", "--at", "pause-fetch@1"];
