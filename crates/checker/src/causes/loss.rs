@@ -411,15 +411,11 @@ fn kept(
         s.time > record.time && matches!(s.step, ReplicaStep::BeginningMoved { to } if to > offset)
     });
     if let Some(moved) = moved {
-        let is_legal =
-            ctx.beginnings().explain(ctx, record.key, record.slot, Some(moved.row)).is_some();
+        let place = (record.slot, Some(offset));
+        let is_legal = ctx.beginnings().explain(ctx, record.key, place, Some(moved.row)).is_some();
         let (cause, remark) = if is_legal {
             (cause::RETENTION, "as its settings allow")
-        } else if ctx
-            .removals()
-            .deletion(ctx, record.key, (record.slot, Some(offset)), Some(moved.row))
-            .is_some()
-        {
+        } else if ctx.removals().deletion(ctx, record.key, place, Some(moved.row)).is_some() {
             // A client has asked for that.
             return None;
         } else {

@@ -16,17 +16,18 @@ const KEYED: &str = "Later records have the same keys as the skipped ones, and t
                      (Kafka topic configuration, cleanup.policy).";
 
 impl Context<'_> {
-    /// Why the log may have begun after this record by the row `by`, or ever.
+    /// Why the log may have begun after this record by the row `by`, or ever. Without an offset, it is the first with its value.
     pub(crate) fn cut(
         &self,
         id: KeyId,
-        record @ (slot, _): (Slot, Option<i64>),
+        (slot, offset): (Slot, Option<i64>),
         by: Option<usize>,
     ) -> Option<Excuse> {
+        let record = (slot, offset.or_else(|| self.index.key(id).first_offset(slot)));
         let deletion = self.removals().deletion(self, id, record, by);
         deletion
             .map(|row| Excuse::by(&[&DELETION], Event::Operation(row)))
-            .or_else(|| self.beginnings().explain(self, id, slot, by))
+            .or_else(|| self.beginnings().explain(self, id, record, by))
     }
 
     /// Whether the record may have been gone by the row `by`, or ever, without being lost: compaction, a deletion or retention

@@ -171,17 +171,16 @@ impl Removals {
     }
 
     /// The row in which somebody had asked, by the row `by`, to delete the records of a part of the log in which this one may have been.
-    /// Without an offset, it is the first with its value.
+    /// One without an offset may be anywhere.
     pub(crate) fn deletion(
         &self,
         ctx: &Context<'_>,
         id: KeyId,
-        (slot, offset): (Slot, Option<i64>),
+        (slot, place): (Slot, Option<i64>),
         by: Option<usize>,
     ) -> Option<usize> {
         let deletions = self.deleted.get(&id)?;
         let key = ctx.index.key(id);
-        let place = offset.or_else(|| key.first_offset(slot));
         let sent = key.sent_at(slot).filter(|_| !key.was_sent_again(slot));
         let mut possible = deletions.all().at_least(BELOW, place.unwrap_or(i64::MIN));
         if !ctx.clocks.are_several {

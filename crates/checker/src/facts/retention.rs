@@ -351,7 +351,7 @@ impl Beginnings {
         all
     }
 
-    /// How retention may have cut the log beyond the record by the row `by`, or ever.
+    /// How retention may have cut the log beyond the record by the row `by`, or ever. One without an offset may be anywhere.
     ///
     /// Beginnings only rise: a log that begins at or below the record at some later time was not cut beyond it before. But a
     /// new leader may not know yet how far the one before had cut it.
@@ -359,12 +359,11 @@ impl Beginnings {
         &self,
         ctx: &Context<'_>,
         id: KeyId,
-        slot: Slot,
+        (slot, place): (Slot, Option<i64>),
         by: Option<usize>,
     ) -> Option<Excuse> {
         let key = ctx.index.key(id);
         let retention = retention(ctx, id, slot, by);
-        let place = key.first_and_last(slot).map(|(first, _)| key.offset_at(first));
         let is_below =
             |beginning: i64| beginning > 0 && place.is_none_or(|offset| offset < beginning);
         let is_reported =

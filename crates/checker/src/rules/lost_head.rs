@@ -79,13 +79,14 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let writer = key.writer_at(slot, offset).filter(|_| alone || key.was_sent_again(slot));
             let acknowledged = writer.filter(|w| wrote_all(ctx, *w) && *w < seen.row);
             let was_there = was_read || acknowledged.is_some();
+            let record = (slot, Some(offset));
             let is_removed = ctx.removals().is_superseded(id, slot)
-                || ctx.removals().deletion(ctx, id, (slot, Some(offset)), Some(seen.row)).is_some();
+                || ctx.removals().deletion(ctx, id, record, Some(seen.row)).is_some();
             if !was_there || is_removed || lost.contains(&(id, slot)) || counted.contains(&offset) {
                 continue;
             }
             let lost = || ctx.promises.loss(ctx.acks(acknowledged.filter(|_| !was_read)?));
-            let excuse = ctx.beginnings().explain(ctx, id, slot, Some(seen.row)).or_else(lost);
+            let excuse = ctx.beginnings().explain(ctx, id, record, Some(seen.row)).or_else(lost);
             tally.add(
                 Case::new(ctx.at(0, id), acknowledged.as_slice())
                     .offset(Some(offset))

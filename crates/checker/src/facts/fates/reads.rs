@@ -82,7 +82,7 @@ impl Log<'_> {
         }
         let is_deleted = |by: Option<usize>| match offset.filter(|_| is_shared) {
             Some(at) => ctx.removals().is_cut(id, at.saturating_add(1), by.unwrap_or(usize::MAX)),
-            None => ctx.removals().deletion(ctx, id, (slot, None), by).is_some(),
+            None => ctx.removals().deletion(ctx, id, (slot, offset), by).is_some(),
         };
         let start = offset.and_then(|offset| {
             let beyond =
@@ -90,14 +90,14 @@ impl Log<'_> {
             beyond.get(beyond.partition_point(|start| start.row < writer))
         });
         let Some(start) = start else {
-            let is_removed = is_deleted(None) && !offset.is_some_and(|at| self.stayed_below(at));
+            let is_removed = is_deleted(None) && !self.stayed_below(offset.unwrap_or(0));
             return (self.is_topic_deleted || is_removed).then_some(Fate::Removed);
         };
         let by = Some(start.row);
         if is_deleted(by) {
             return Some(Fate::Removed);
         }
-        Some(match ctx.beginnings().explain(ctx, id, slot, by) {
+        Some(match ctx.beginnings().explain(ctx, id, (slot, offset), by) {
             Some(excuse) if excuse.need.is_some() => Fate::Undetermined,
             Some(_) => shortened(ctx, id, slot, start.row)
                 .map_or(Fate::Removed, |to| Fate::Lost(Proof::Shortened(to))),
@@ -176,14 +176,10 @@ impl Log<'_> {
     /// Whether the start of the log may have overtaken the final read, which then missed the record or was reset past it.
     fn may_be_overtaken(&self, record: Record, read: &FinalRead) -> bool {
         let ctx = self.ctx;
-        let start = read.beginnings.get(&self.name).copied();
-        // The offsets of other records with its value say nothing about this one, which may have been the oldest.
-        let may_be_anywhere = record.is_shared && record.offset.is_none();
-        let may_have_expired = || {
-            (may_be_anywhere && (ctx.is_removing || start > Some(0)))
-                || ctx.beginnings().explain(ctx, self.id, record.slot, Some(read.end)).is_some()
-        };
-        let Some(start) = start else { return may_have_expired() };
+        let place = (record.slot, record.offset);
+        let may_have_expired =
+            || ctx.beginnings().explain(ctx, self.id, place, Some(read.end)).is_some();
+        let Some(&start) = read.beginnings.get(&self.name) else { return may_have_expired() };
         match record.offset {
             _ if start == 0 => false,
             Some(offset) if start <= offset => {
