@@ -304,7 +304,7 @@ fn work(ok: OkOps, gate: &mut CoverageCheck) {
     if ok.reads == 0 {
         gate.reason(
             "no-successful-read",
-            "No poll returned a record, so a loss would have gone unnoticed.",
+            "No poll returned a record, so nothing shows that records can be read.",
         );
     }
 }
