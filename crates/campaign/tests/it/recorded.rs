@@ -7,7 +7,7 @@ use perjury_history::{History, formats};
 use perjury_run::CheckConfig;
 use perjury_testbed::Bug;
 use regex::Regex;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::Path;
@@ -121,6 +121,33 @@ fn the_ledger_lists_the_offsets_at_which_the_recount_finds_each_fate() {
                 assert_eq!(stated, ours, "{}: {fate} on {}", run.name, partition.key);
             }
         }
+    }
+}
+
+#[test]
+fn a_record_that_a_final_read_passed_before_it_stalled_is_lost() {
+    let run = Recorded::named("correct-txn");
+    let records = recount(&run.jsonl);
+    let last = records.iter().max_by_key(|record| record.offset).unwrap();
+    let (key, offset) = (last.partition.as_str(), last.offset.unwrap());
+    for (reached, lost) in [(offset + 1, 1), (offset, 0)] {
+        let stalled = run.jsonl.lines().map(|line| {
+            let mut row: Value = serde_json::from_str(line).unwrap();
+            if row["f"] == "final-reads" && row["value"]["phase"] == "end" {
+                row["value"]["completed"] = false.into();
+                row["value"]["reached"][key] = reached.into();
+            }
+            let steps = row.get_mut("value").and_then(Value::as_array_mut).into_iter().flatten();
+            for polled in steps.filter_map(|step| step.get_mut(1)?.get_mut(key)?.as_array_mut()) {
+                polled.retain(|record| record[0] != offset);
+            }
+            format!("{row}\n")
+        });
+        let jsonl: String = stalled.collect();
+        let history = formats::read_any(jsonl.as_bytes(), "stalled", None).unwrap();
+        let ledger = CheckConfig::default().check(&history).ledger.unwrap();
+        assert_eq!((ledger.fates.lost, ledger.fates.undetermined), (lost, 1 - lost));
+        assert_eq!(ledger_differences(&recount(&jsonl), &json!(ledger)), [""; 0]);
     }
 }
 

@@ -315,7 +315,11 @@ impl Consumers {
                 let end = Request::End(level, Leader::Current, *reached);
                 traces.tell(name, (read.begin, read.end), end);
             }
-            if is_open && (is_lenient || !read.completed || !reaches_target(ctx, id)) {
+            // A position short of the target is the consumer's own.
+            let is_own = self.read_to.get(&id).is_some_and(|last| last < reached)
+                && read.targets.get(name).is_some_and(|target| reached < target);
+            let is_believed = is_own || (read.completed && reaches_target(ctx, id));
+            if is_open && (is_lenient || !is_believed) {
                 continue;
             }
             let from = self
