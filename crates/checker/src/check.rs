@@ -304,9 +304,16 @@ impl Draft {
     }
 
     fn judge_kafka(&mut self, ctx: &Context<'_>, extent: Extent<'_>, budget: &mut dyn Budget) {
+        let search = || {
+            // The figures need these, and most histories leave this thread nothing else to do. Shards get their questions in order.
+            if ctx.history.share.is_none() {
+                let _ = attempt(|| ctx.outages());
+            }
+            attempt(|| cycles::search(ctx, budget))
+        };
         let (cycles, shards) = par::join(
             ctx.options.threads,
-            || (!matches!(extent, Extent::Rules)).then(|| attempt(|| cycles::search(ctx, budget))),
+            || (!matches!(extent, Extent::Rules)).then(search),
             || attempt(|| Vec::from_iter(ctx.gather(&FINDINGS))),
         );
         let Draft { report, coverage, .. } = self;

@@ -439,10 +439,10 @@ pub(super) fn out_of_sync(
 pub(super) fn last_fault(ctx: &Context<'_>, node: i32, from: i64, to: i64) -> Vec<Link> {
     let is_between = |start: i64| from <= start && start <= to && to - start <= SAME_STORY_NS;
     let had = |f: &&Fault| {
-        f.witnessed
+        f.start.is_some_and(is_between)
+            && f.witnessed
             && !f.is_of_frames()
             && f.nodes.contains(&node)
-            && f.start.is_some_and(is_between)
     };
     ctx.around.faults.iter().rfind(had).map_or_else(Vec::new, hits)
 }

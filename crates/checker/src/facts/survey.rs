@@ -7,6 +7,7 @@ use super::counts::{self, OkOps};
 use crate::observations::{FaultTimeline, Op, Recorder, Recording, is_intended, may_be_timeout};
 use crate::report::Counts;
 use perjury_history::Kind;
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -64,9 +65,13 @@ fn calm_errors(history: &Recording<'_>, around: &FaultTimeline) -> BTreeMap<Stri
     const TIMEOUT_NS: i64 = 15_000_000_000;
     let is_meant =
         |op: Op| is_asked && matches!(op, Op::Send | Op::Poll | Op::Txn | Op::ShareFetch);
+    // Interpreting an error is slow, and rows share their errors.
+    let mut timeouts = FxHashMap::default();
     for row in history.client_ops(is_meant, |kind| matches!(kind, Kind::Fail | Kind::Info)) {
         let (Some(error), Some(time)) = (history.error(row), history.time(row)) else { continue };
-        let since = if may_be_timeout(error) { time.saturating_sub(TIMEOUT_NS) } else { time };
+        let is_timeout =
+            *timeouts.entry(history.extra_id(row)).or_insert_with(|| may_be_timeout(error));
+        let since = if is_timeout { time.saturating_sub(TIMEOUT_NS) } else { time };
         let is_planned = history.op(row) == Op::Txn && is_intended(error);
         if !is_planned && around.last_during(since, time, |_| true).is_none() {
             *all.entry(error.code.clone()).or_default() += 1;

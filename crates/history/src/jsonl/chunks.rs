@@ -16,6 +16,8 @@ use std::thread;
 
 /// Appending does not keep up with more threads.
 const THREADS_MAX: usize = 8;
+/// Chunks beyond one for each thread. They keep the cores busy while appending pauses to enlarge a column.
+const CHUNKS_AHEAD: usize = 3;
 /// Few rows may have many records.
 const PIECE_CHUNKS_MAX: usize = 12;
 
@@ -99,7 +101,7 @@ pub(super) fn read(
         let (mut parsing, mut spare, mut has_more) = (VecDeque::new(), Vec::new(), true);
         let (mut chunks, mut has_begun) = (0usize, false);
         loop {
-            while has_more && parsing.len() <= threads {
+            while has_more && parsing.len() < threads + CHUNKS_AHEAD {
                 let mut chunk = std::mem::take(&mut spare);
                 fill(source, &mut chunk, bytes, options)
                     .map_err(|why| ReadErrorKind::Io(why).of_file(name))?;

@@ -145,7 +145,7 @@ impl Walk {
         let walk =
             |mine: &par::Keys| shard::walk(index, mine, keep).into_iter().map(Some).collect();
         let mut all = Walk::default();
-        for part in par::by_key(&index.own, par::over_all_rows(index.history, threads), walk) {
+        for part in par::by_key(&index.own, threads, walk) {
             let mut part: Walk = Option::unwrap_or_default(part);
             all.int_poll_skip.extend(part.int_poll_skip);
             all.int_poll_back.extend(part.int_poll_back);
