@@ -142,6 +142,7 @@ fn main() -> ExitCode {
         }
     };
     start_logs(&args);
+    perjury_worker::librdkafka::keep_openssl_at_exit();
     if args.until_eof {
         std::thread::spawn(end_with_input);
     }

@@ -14,6 +14,7 @@ mod containers;
 mod convert;
 mod deprecated;
 mod drivers;
+mod ending;
 mod evidence;
 mod fault_domains;
 mod files;

@@ -23,6 +23,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+/// Starts OpenSSL so that it is not torn down at exit. Call it before the first client is created. Clients that are still closing outlive
+/// `main`, and their threads draw random numbers from OpenSSL whenever they reconnect, with or without TLS.
+pub fn keep_openssl_at_exit() {
+    openssl::init();
+}
+
 /// Hands librdkafka's logs and errors to `tracing`, where they are silent unless asked for.
 #[derive(Debug, Default)]
 pub struct LogContext {

@@ -156,7 +156,8 @@ pub(crate) fn run(store: &Path, args: &[&str]) -> Ran {
     let said = stderr(&output);
     let report = serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|e| panic!("no JSON ({e}): {}\n{said}", stdout(&output)));
-    Ran { code: output.status.code().unwrap(), report, said }
+    let code = output.status.code().unwrap_or_else(|| panic!("{}\n{said}", output.status));
+    Ran { code, report, said }
 }
 
 /// Makes a few attempts at something that a run shows only if the clients get enough CPU time. Each has another seed and twice the time
