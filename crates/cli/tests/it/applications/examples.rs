@@ -183,7 +183,14 @@ fn rsyslog_and_clickhouse() {
         "--effects",
         "file:{dir}/data/default/invoices/data.TabSeparated",
     ];
-    is_right("frameworks", "sh clickhouse.sh", &table);
+    // ClickHouse 18.16 begins an asynchronous commit just before it writes. Only on a busy machine does a kill fall between the two.
+    let report = sweep("frameworks", "sh clickhouse.sh", &table);
+    assert_ne!(report["verdict"], "unknown", "{:#}", report["reason_details"]);
+    for finding in report["findings"].as_array().into_iter().flatten() {
+        assert_eq!(finding["cause"], "commit-before-work", "{finding:#}");
+    }
+    let points = report["availability"]["faults"].to_string();
+    assert!(points.contains("kill-after-write@1"), "{points}");
 }
 
 /// Compiles the examples, and returns the command that runs one.
