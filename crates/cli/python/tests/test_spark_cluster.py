@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import perjury
@@ -62,12 +63,11 @@ def busy_executor():
     """An executor of this test that is checking a shard, if there is one."""
     import psutil
 
-    try:
-        for process in psutil.Process().children(recursive=True):
+    for process in psutil.Process().children(recursive=True):
+        # A process that has ended must not hide the others: Spark may leave a zombie for as long as it runs.
+        with suppress(psutil.Error, StopIteration):
             if "--stage=examine" in process.cmdline():
                 return next(one.pid for one in process.parents() if "CoarseGrainedExecutorBackend" in " ".join(one.cmdline()))
-    except (psutil.Error, StopIteration):
-        pass
     return None
 
 
