@@ -4,11 +4,14 @@ import os
 import shutil
 import subprocess
 import sys
+import threading
+import time
 from pathlib import Path
 
 import perjury
 import perjury.spark
 import pytest
+from py4j.clientserver import ClientServerConnection
 from pyspark.sql import SparkSession
 
 #: How many random histories are checked together, each in one task; with more than a few, the whole golden corpus is too.
@@ -152,6 +155,28 @@ def test_a_history_that_cannot_be_judged_does_not_end_the_others(spark, tmp_path
     assert lost.verdict == "invalid"
     assert isinstance(nonsense, perjury.InputError)
     assert "9999" in str(large)
+
+
+def test_threads_connect_to_the_driver_one_at_a_time(spark, tmp_path, monkeypatch):
+    connect, connecting, at_once = ClientServerConnection.connect_to_java_server, [], []
+
+    def slowly(connection):
+        # Py4J has a thread of its own, which connects too.
+        if threading.current_thread().name.startswith("ThreadPoolExecutor"):
+            connecting.append(connection)
+            time.sleep(0.2)
+            at_once.append(len(connecting))
+            connect(connection)
+            connecting.remove(connection)
+        else:
+            connect(connection)
+
+    monkeypatch.setattr(ClientServerConnection, "connect_to_java_server", slowly)
+    for name in "abc":
+        shutil.copy(LOST, tmp_path / f"{name}.jsonl")
+    reports = perjury.spark.check_all(spark, str(tmp_path))
+    assert [report.verdict for report in reports.values()] == ["invalid"] * 3
+    assert at_once == [1, 1, 1]
 
 
 def test_several_histories_are_not_one(spark):

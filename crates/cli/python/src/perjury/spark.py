@@ -35,6 +35,7 @@ _JOBS = 256
 #: Shards pay off from this many bytes of files on.
 _SHARD_BYTES = 64 << 20
 _SENDING = threading.Lock()
+_CONNECTING = threading.Lock()
 
 cloudpickle.register_pickle_by_value(_tasks)
 
@@ -70,8 +71,17 @@ def check_all(spark: SparkSession, path: str, **options: Any) -> dict[str, Repor
         except Exception as error:
             return error
 
-    with ThreadPoolExecutor(_JOBS) as jobs:
+    with ThreadPoolExecutor(_JOBS, initializer=_connect, initargs=(spark,)) as jobs:
         return dict(zip(histories, jobs.map(outcome, histories)))
+
+
+def _connect(spark: SparkSession) -> None:
+    """Opens this thread's connection to Spark's driver.
+
+    Threads take turns, because only 50 connections can wait for the driver, and on a busy machine further ones are reset.
+    """
+    with _CONNECTING:
+        spark.getTags()
 
 
 def _check(spark: SparkSession, path: str, arguments: list[str]) -> _Said:
