@@ -30,7 +30,7 @@ const NAMED_MAX: usize = 4;
 pub const ABOUT: &str = "Perjury, which wrote this, is a Jepsen-style test tool: it injects faults while clients write and read, and checks what they saw.";
 
 /// The heading of the settings that are folded away.
-pub(crate) const OTHER_SETTINGS: &str = "The other settings, which Perjury uses in every run";
+pub(crate) const OTHER_SETTINGS: &str = "The other settings, which Perjury chose by default";
 
 /// A part of a ticket. Texts are plain: a markup escapes them.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -114,8 +114,11 @@ pub const WRONG_ACKNOWLEDGED_OFFSET: Entry = Entry {
 
 pub const EARLY_READ: Entry = Entry {
     name: "early-read",
-    counted: ("record read too early", "records read too early"),
-    title: "a record was read too early",
+    counted: (
+        "record read before it should have been visible",
+        "records read before they should have been visible",
+    ),
+    title: "a record was read before it should have been visible",
     origin: Origin::Perjury,
     clause: Clause::Integrity,
     meaning: "A poll returned a record before it was sent, before its transaction's commit was requested, or above the last stable offset.",

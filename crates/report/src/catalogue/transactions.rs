@@ -87,7 +87,10 @@ pub const EXACTLY_ONCE_VIOLATION: Entry = Entry {
 
 pub const PRECOMMITTED_READ: Entry = Entry {
     name: "precommitted-read",
-    counted: ("transaction that read its own record", "transactions that read their own records"),
+    counted: (
+        "transaction read its own uncommitted record",
+        "transactions read their own uncommitted records",
+    ),
     title: "transaction read its own uncommitted record",
     origin: Origin::Jepsen,
     clause: Clause::NoOwnUncommitted,

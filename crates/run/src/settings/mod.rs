@@ -368,8 +368,8 @@ settings! {
 
     /// Time budget that the cluster must not exceed, such as gap_ms=5000. Repeatable; exceeding it is a violation.
     ///
-    /// The budgets are gap_ms (time without any acknowledged write), election_ms, recovery_ms, stuck_ms (duration of one operation)
-    /// and delivery_ms (time for which a polling consumer does not receive an available record).
+    /// The budgets are gap_ms (time in which a partition acknowledges no write), election_ms, recovery_ms, stuck_ms (duration of
+    /// one operation) and delivery_ms (time for which a polling consumer does not receive an available record).
     #[arg(long, value_name = "NAME=MS", help_heading = CHECKS)]
     #[serde(with = "table")]
     #[schemars(with = "Option<BTreeMap<String, u64>>")]
