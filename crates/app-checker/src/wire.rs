@@ -170,7 +170,7 @@ pub fn suspicions(app: &Application, rehearsal: &Trial, expected: &Expected) -> 
         && app.promises(Promise::AtLeastOnce)
     {
         all.push(format!(
-            "the application committed when {acknowledged} of its {vouched} output records were acknowledged"
+            "the application committed offsets when {acknowledged} of the {vouched} output records for them were acknowledged"
         ));
     }
     if wire.commits().next().is_none() && !app.inputs.is_empty() {
