@@ -319,10 +319,13 @@ fn told(report: &Report, Subject { name, anomaly, finding }: Subject<'_>) -> Row
     {
         happened.push(format!("In all: {}.", qualified(&all, &place(report, entry, anomaly))));
     }
-    let mut consequences = report.by_severity();
-    consequences.retain(|(other, a)| follows(report, name, other) && !is_harmless(a));
-    happened.extend(listed(report, &consequences).map(|all| format!("Consequences: {all}")));
     let of_library = finding.and_then(|finding| library::promise(report, finding));
+    // When a library misreports records, the further anomalies describe the log as that library showed it, not as it was.
+    if of_library.is_none() {
+        let mut consequences = report.by_severity();
+        consequences.retain(|(other, a)| follows(report, name, other) && !is_harmless(a));
+        happened.extend(listed(report, &consequences).map(|all| format!("Consequences: {all}")));
+    }
     vec![
         (label, of_library.map_or_else(|| anomaly.rule.clone(), str::to_owned)),
         ("Happened", happened.join(" ")),

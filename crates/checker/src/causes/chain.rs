@@ -93,7 +93,10 @@ pub(super) fn did(
     node: Option<i32>,
     done: String,
 ) -> Link {
-    let who = words::capital(&who(ctx, row));
+    // A transactional client is a producer and a consumer at once, so what it did decides its name.
+    let is_consuming = done.starts_with(RECEIVE) && ctx.history.op(row) == Op::Txn;
+    let who = if is_consuming { named(ctx, "consumer", row) } else { who(ctx, row) };
+    let who = words::capital(&who);
     let op =
         if is_client(ctx.history, row) { format!(" ({})", ctx.op(row)) } else { String::new() };
     let text = format!("{who} {done}{op}.");
@@ -238,7 +241,7 @@ fn with_record(ctx: &Context<'_>, example: &Example, row: usize) -> Option<Strin
         }
         (Some(it), _, Kind::Ok) => format!("wrote {it}, which was acknowledged"),
         (Some(it), _, Kind::Fail) if is_txn => {
-            format!("wrote {it} in a transaction that was aborted")
+            format!("reported that the transaction in which it had written {it} was aborted")
         }
         (Some(it), _, Kind::Fail) => format!("sent {it}, which failed"),
         (None, Some(it), _) => format!("received {it}"),

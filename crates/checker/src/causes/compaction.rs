@@ -57,8 +57,8 @@ fn missed_tombstone(ctx: &Context<'_>, case: &CaseToExplain<'_>, key: &str) -> O
     }
     let (away, chain) = absence(ctx, case, deleted..read)?;
     let why = format!(
-        "{away} Meanwhile a key of {key} was deleted, and compaction removed its tombstone. The broker never received that, and returned \
-         the deleted value once it became leader."
+        "{away} Meanwhile a key of {key} was deleted, and compaction removed its tombstone. The broker never received the tombstone, and \
+         returned the deleted value once it became leader."
     );
     Some(Proof::new(cause::REPLICA_MISSED_TOMBSTONE, why, key.to_owned(), chain))
 }
@@ -94,8 +94,8 @@ pub(super) fn missed_marker(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Opti
     let (away, chain) =
         rows(case).into_iter().find_map(|read| absence(ctx, case, aborted..read))?;
     let why = format!(
-        "{away} Meanwhile a transaction in {key} was aborted, and compaction removed its marker. The broker never received that, so \
-         there the producer's next commit applied to the aborted record too."
+        "{away} Meanwhile a transaction in {key} was aborted, and compaction removed its marker. The broker never received the marker, \
+         so in its log the producer's next commit applied to the aborted record too."
     );
     Some(Proof::new(cause::REPLICA_MISSED_MARKER, why, key, chain).reaching(
         case.same_record(ctx, if aborted == written { Damage::Exposed } else { Damage::Missing }),

@@ -180,7 +180,7 @@ pub(super) fn at_fault(
     let evidence = match party {
         Some(Party::Client) if is_of_driver => {
             format!(
-                "{evidence}; the mistake is in the library or its driver, the program that calls it"
+                "{evidence}; the mistake is in the library or in the test program that calls it"
             )
         }
         _ => evidence,
@@ -190,9 +190,8 @@ pub(super) fn at_fault(
 
 fn how_to_decide(ctx: &Context<'_>) -> String {
     let replay = |client: &str| {
-        format!(
-            "to rule out the client, repeat the run with `perjury replay` and add `--client {client}`"
-        )
+        // The command comes first, because a summary may have room for only the beginning.
+        format!("`perjury replay` with `--client {client}` can rule out the client")
     };
     match ctx.history.driven_library() {
         Some(_) => replay(LIBRDKAFKA),

@@ -34,6 +34,12 @@ impl Context<'_> {
         format!("{what} {}", self.history.index(row))
     }
 
+    /// The beginning of a sentence about a record that this operation read: "Poll 7 returned", "Transaction 9 read".
+    pub(crate) fn read_by(&self, row: usize) -> String {
+        let verb = if self.history.op(row) == Op::Txn { "read" } else { "returned" };
+        format!("{} {verb}", words::capital(&self.op(row)))
+    }
+
     /// "(0.4 s after node 2 was killed while leading orders-2)" and the fault's number, if a fault is around `row`, which shows
     /// the damage: what began later did not cause it.
     pub(crate) fn fault_around(&self, row: usize) -> (String, Option<u64>) {

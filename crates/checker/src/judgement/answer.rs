@@ -275,7 +275,9 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
     }
     if removed > 0 {
         let removed = words::counted(removed, "record was", "records were");
-        said.push(format!("{removed} removed by retention, compaction or a deletion."));
+        said.push(format!(
+            "{removed} legitimately removed by retention, compaction or a deletion."
+        ));
     }
     if undetermined > 0 {
         let open = words::counted(undetermined, "record", "records");

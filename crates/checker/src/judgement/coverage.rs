@@ -526,7 +526,7 @@ fn faults_took_effect(
     if !missing.is_empty() {
         gate.reason(
             "faults-not-witnessed",
-            format!("Faults that were requested but never witnessed: {}.", words::list(&missing)),
+            format!("Perjury never saw these faults take effect: {}.", words::list(&missing)),
         );
     }
     if ok.tested < TESTED_MIN {

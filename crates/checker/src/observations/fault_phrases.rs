@@ -28,7 +28,7 @@ impl FaultPhrases for Fault {
             }
             other => match self.cost().and_then(|cost| cost.participle) {
                 Some(participle) => participle.to_owned(),
-                None => format!("hit by {other}"),
+                None => format!("hit by the fault {other}"),
             },
         }
     }

@@ -110,11 +110,8 @@ fn example(ctx: &Context<'_>, (row, id, slot, offset, what): Details<'_>) -> Exa
         || format!("its {what} is not what was sent{sender}"),
         |other| format!("it was sent to {other}"),
     );
-    example.sentence = format!(
-        "{} returned {}{around}; {difference}.",
-        crate::words::capital(&ctx.op(row)),
-        ctx.placed(id, slot, offset),
-    );
+    example.sentence =
+        format!("{} {}{around}; {difference}.", ctx.read_by(row), ctx.placed(id, slot, offset),);
     example.fault = fault;
     example
 }

@@ -243,7 +243,6 @@ fn example(ctx: &Context<'_>, (id, slot, read, before): Details) -> Example {
             )
         }
     };
-    let read_words = crate::words::capital(&ctx.op(read));
-    let text = format!("{read_words} returned {}, {why}.", ctx.placed(id, slot, None));
+    let text = format!("{} {}, {why}.", ctx.read_by(read), ctx.placed(id, slot, None));
     ctx.example(id, slot, None, [read, row], text)
 }

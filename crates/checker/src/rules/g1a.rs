@@ -206,8 +206,8 @@ fn example(ctx: &Context<'_>, (reader, id, slot, offset, writer): Details) -> Ex
     };
     let (around, fault) = ctx.fault_around(reader);
     let text = format!(
-        "{} returned {}{around}, although {failed}.",
-        crate::words::capital(&ctx.op(reader)),
+        "{} {}{around}, although {failed}.",
+        ctx.read_by(reader),
         ctx.placed(id, slot, offset),
     );
     let mut example = ctx.example(id, slot, offset, writer.into_iter().chain([reader]), text);

@@ -236,13 +236,6 @@ fn example(ctx: &Context<'_>, seen: &Observations, case: &Details) -> Example {
     let key = ctx.index.key(case.key);
     let offset = key.offset_at(case.index);
     let slots: Vec<Slot> = case.slots.iter().map(|s| Slot(*s)).collect();
-    let named: Vec<String> = slots
-        .iter()
-        .take(NAMED_MAX)
-        .map(|s| {
-            format!("value {} ({})", ctx.quoted(key, *s), seen.words(ctx, case.key, offset, *s))
-        })
-        .collect();
     let rows: Vec<usize> = slots
         .iter()
         .take(NAMED_MAX)
@@ -252,8 +245,14 @@ fn example(ctx: &Context<'_>, seen: &Observations, case: &Details) -> Example {
         })
         .collect();
     let (around, fault) = ctx.fault_over(&rows);
+    // The distance to the fault is measured from the first value, so it belongs in that value's parentheses.
+    let mut when = around.strip_circumfix(" (", ")").map(|when| format!(", {when}"));
+    let named = Vec::from_iter(slots.iter().take(NAMED_MAX).map(|slot| {
+        let (value, how) = (ctx.quoted(key, *slot), seen.words(ctx, case.key, offset, *slot));
+        format!("value {value} ({how}{})", when.take().unwrap_or_default())
+    }));
     let text = format!(
-        "Offset {offset} of {} has held {}{}{around}.",
+        "Offset {offset} of {} has held {}{}.",
         ctx.key(case.key),
         words::list(&named),
         if slots.len() > NAMED_MAX { ", among others" } else { "" },

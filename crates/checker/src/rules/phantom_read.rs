@@ -236,9 +236,9 @@ fn example(
     let polled = offset.and_then(|o| seen.get(id, o, slot).polled);
     let reader = key.first_read(slot).or(polled);
     let (around, fault) = reader.map_or((String::new(), None), |row| ctx.fault_around(row));
-    let who = reader.map_or_else(|| "A poll".into(), |row| crate::words::capital(&ctx.op(row)));
+    let read_by = reader.map_or_else(|| "A poll returned".into(), |row| ctx.read_by(row));
     let text = format!(
-        "{who} returned {}{around}, but no operation ever sent that value there.{}",
+        "{read_by} {}{around}, but no operation ever sent that value there.{}",
         ctx.placed(id, slot, offset),
         ctx.around.about_predecessor(&ctx.key(id)),
     );

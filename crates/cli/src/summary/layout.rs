@@ -10,6 +10,8 @@ pub(super) const INDENT: usize = 11;
 const FIRST_ROWS: usize = 3;
 /// The same for one that is of little use without its end.
 const WHOLE_ROWS: usize = 6;
+/// What stands between the parts of a headline.
+const SEPARATOR: &str = " · ";
 
 /// A text under a label. If rows are short it loses its end, so the most important part comes first.
 pub(super) struct Entry {
@@ -17,13 +19,21 @@ pub(super) struct Entry {
     style: Style,
     first_rows: usize,
     is_optional: bool,
+    /// The text before it was wrapped, if it is a headline.
+    headline: Option<String>,
     rows: Vec<(String, Style)>,
 }
 
 impl Entry {
     /// An entry without text. Without a label it has the whole width.
     pub(super) fn new(label: &'static str, style: Style) -> Entry {
-        Entry { label, style, first_rows: 0, is_optional: false, rows: Vec::new() }
+        Entry { label, style, first_rows: 0, is_optional: false, headline: None, rows: Vec::new() }
+    }
+
+    /// The first entry of a summary. If rows are short it loses parts in its middle, because its end names the tested system.
+    pub(super) fn headline(text: &str, style: Style) -> Entry {
+        let entry = Entry::new("", Style::new()).with(text, style).first();
+        Entry { headline: Some(text.to_owned()), ..entry }
     }
 
     /// Adds a text that begins in a row of its own.
@@ -60,18 +70,43 @@ impl Entry {
         if self.label.is_empty() { COLUMNS } else { COLUMNS - INDENT }
     }
 
-    fn lines(mut self, most: usize) -> Vec<String> {
-        let (width, is_cut) = (self.width(), self.rows.len() > most);
+    /// A headline in at most this many rows that keeps the verdict, the finding and its last part, if these fit.
+    fn without_middle(&self, most: usize) -> Option<Vec<(String, Style)>> {
+        let parts = Vec::from_iter(self.headline.as_deref()?.split(SEPARATOR));
+        let (last, others) = parts.split_last()?;
+        let keeping = |count: usize| {
+            wrapped(&[&others[..count], &["…", last]].concat().join(SEPARATOR), self.width())
+        };
+        let rows = (2..others.len()).rev().map(keeping).find(|rows| rows.len() <= most)?;
+        let (_, style) = self.rows.first()?;
+        Some(rows.into_iter().map(|row| (row, *style)).collect())
+    }
+
+    /// Keeps at most this many rows, and marks the cut.
+    fn cut_end(&mut self, most: usize) {
+        let width = self.width();
         self.rows.truncate(most);
-        if let Some((last, _)) = self.rows.last_mut().filter(|_| is_cut) {
-            // Whole words go, since a part of a number would be another number.
-            while display_width(last) + 2 > width {
-                let end = last.rfind(' ').or(last.char_indices().last().map(|(at, _)| at));
-                last.truncate(end.unwrap_or_default());
-            }
-            last.push_str(" …");
+        let Some((last, _)) = self.rows.last_mut() else { return };
+        // Whole words go, since a part of a number would be another number.
+        while display_width(last) + 2 > width {
+            let end = last.rfind(' ').or(last.char_indices().last().map(|(at, _)| at));
+            last.truncate(end.unwrap_or_default());
         }
-        let (indent, heading) = (COLUMNS - width, self.style.bold());
+        // A sentence that only begins in this row would leave the reader guessing.
+        if let Some(stop) = last.rfind(". ").filter(|_| !last.ends_with('.')) {
+            last.truncate(stop + 1);
+        }
+        last.push_str(" …");
+    }
+
+    fn lines(mut self, most: usize) -> Vec<String> {
+        if self.rows.len() > most {
+            match self.without_middle(most) {
+                Some(rows) => self.rows = rows,
+                None => self.cut_end(most),
+            }
+        }
+        let (indent, heading) = (COLUMNS - self.width(), self.style.bold());
         let line = |(at, (text, style)): (usize, &(String, Style))| {
             let label = if at == 0 { self.label } else { "" };
             format!("{heading}{label:indent$}{heading:#}{style}{text}{style:#}")

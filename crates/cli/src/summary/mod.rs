@@ -62,8 +62,7 @@ pub(crate) fn of(report: &Report, next: &[Next], run: Option<&Path>) -> String {
         Next("Replay", format!("perjury replay {} {option}", stores::typed(dir)))
     });
     let next = Vec::from_iter(to_decide.iter().chain(next));
-    let mut entries =
-        vec![Entry::new("", PLAIN).with(&report.headline, colour(report).bold()).first()];
+    let mut entries = vec![Entry::headline(&report.headline, colour(report).bold())];
     entries.extend(files(report));
     if report.is_of_application() {
         entries.extend(application::entries(report));
@@ -152,7 +151,7 @@ fn report_to(report: &Report) -> Option<Entry> {
     let worst = report.findings.first().filter(|_| !has_remedy)?;
     let text = match AtFault::of(report, worst)?.party {
         Some(party @ (Party::Broker | Party::Client)) => format!(
-            "Report it to the {}'s authors, with a bundle from perjury evidence.",
+            "Run `perjury evidence`, and send the bundle to the {}'s authors.",
             party.as_str()
         ),
         _ => crate::causes::remedy(worst.cause.as_deref()?)?,
@@ -288,12 +287,22 @@ fn finding(told: &Told<'_>, report: &Report) -> Entry {
     let explained = Vec::from_iter(
         explained.filter_map(|name| Some((name.as_str(), harm::cases(report, finding?, name)?))),
     );
-    let explained = explained.iter().map(|(name, cases)| (*name, &**cases));
-    let consequences = listed(explained.filter(|(_, anomaly)| !is_harmless(anomaly)), report);
+    let harmful = explained.iter().filter(|(_, anomaly)| !is_harmless(anomaly));
+    let consequences =
+        Vec::from_iter(harmful.map(|(name, anomaly)| consequence(name, anomaly, report)));
     if consequences.is_empty() {
         return entry;
     }
-    entry.with(&format!("Consequences: {consequences}"), PLAIN)
+    entry.with(&format!("Consequences: {}", consequences.join("; ")), PLAIN)
+}
+
+/// "5 offsets given to two or more records (inconsistent-offsets)".
+fn consequence(name: &str, anomaly: &Anomaly, report: &Report) -> String {
+    let count = count(anomaly);
+    match catalogue::entry(name).filter(|_| cases(name, count, report).is_some()) {
+        Some(entry) => format!("{} ({name})", phrases::counted_cases(report, entry, count)),
+        None => listed([(name, anomaly)].into_iter(), report),
+    }
 }
 
 /// "poll-skip (9 cases), duplicate (1 case)".

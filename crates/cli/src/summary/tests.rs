@@ -79,10 +79,29 @@ fn a_finding_is_told_once_with_its_consequences_and_what_is_harmless_not_at_all(
     let expected = [
         "Violation  Lost (1,234 cases, a-cause)",
         "           Cause: It was not replicated.",
-        "           Consequences: poll-skip (1,234 cases)",
+        "           Consequences: a consumer skipped records between two polls, 1,234",
+        "           times (poll-skip)",
         "Also       Not violations here: duplicate (1,234 cases)",
     ];
     assert_eq!(told, expected);
+}
+
+#[test]
+fn a_headline_that_is_too_long_keeps_its_finding_and_the_tested_system() {
+    let long = "a long part ".repeat(10);
+    let headline =
+        format!("INVALID · 3 records lost · acks=all · {long}· {long}· tested: Kafka 4.4.0");
+    let fitted = layout::fit(vec![Entry::headline(&headline, PLAIN)], 1).concat();
+    let rows = anstream::adapter::strip_str(&fitted.join("\n")).to_string();
+    assert_eq!(rows, "INVALID · 3 records lost · acks=all · … · tested: Kafka 4.4.0");
+}
+
+#[test]
+fn a_cut_leaves_out_a_sentence_that_has_only_just_begun() {
+    let text = format!("Three records were lost. {}", "They are gone ".repeat(10));
+    let fitted = layout::fit(vec![Entry::new("Records", PLAIN).with(&text, PLAIN)], 1).concat();
+    let row = anstream::adapter::strip_str(&fitted[0]).to_string();
+    assert_eq!(row, "Records    Three records were lost. …");
 }
 
 #[test]

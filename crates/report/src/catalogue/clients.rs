@@ -131,7 +131,7 @@ pub static CAUSES: [ClientCause; 17] = [
         name: "client-returned-aborted",
         difference: Difference::Aborted,
         brief: "the client returned aborted records to read_committed consumers",
-        evidence: "the Fetch response listed their transactions as aborted",
+        evidence: "the Fetch response listed the transactions of these records as aborted",
         promise: "A read_committed consumer drops the records of the transactions that a Fetch response lists as aborted.",
     },
     ClientCause {

@@ -134,7 +134,7 @@ pub(super) fn draw<'c, 'h>(
     let end = match (ctx.history.kind(*row), ctx.history.error(*row)) {
         (Kind::Ok, _) => "commits successfully".to_owned(),
         (Kind::Fail, Some(error)) if says_transaction_ended(error) => {
-            "is refused: the transaction has already ended".to_owned()
+            "its request is refused: the transaction has already ended".to_owned()
         }
         (Kind::Fail, Some(error)) if asked.is_some() => format!("its commit fails: {}", error.code),
         (Kind::Fail, _) => "aborts the transaction".to_owned(),
