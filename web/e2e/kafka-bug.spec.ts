@@ -23,7 +23,7 @@ test("a bug of Kafka is named, drawn and linked to its issue on the first screen
   await page.setViewportSize({ width: 1280, height: 1080 });
   await page.goto(pathToFileURL(file).href);
   const hero = page.locator(".hero");
-  await expect(hero).toContainText("a late request ended a later transaction");
+  await expect(hero).toContainText("a delayed EndTxn ended the next transaction");
   await expect(hero.locator("svg.proof-svg").first()).toBeInViewport({ ratio: 1 });
   await expect(hero.getByRole("link", { name: /KAFKA-17754/ }).first()).toBeInViewport();
   const proof = hero.locator("svg.proof-svg").first();

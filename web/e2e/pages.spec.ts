@@ -422,7 +422,7 @@ test("findings have a title, their harm and a search, and a published one is kno
   );
   await expectAccessibleInBoth(page);
   await page.getByRole("searchbox").fill("Twice kafka-17754 upstream");
-  await expect(rows).toHaveText([/^A late request ended a later transaction2 inputs were processed twice/]);
+  await expect(rows).toHaveText([/^A delayed EndTxn ended the next transaction2 inputs were processed twice/]);
   await expect(rows.getByRole("link", { name: "KAFKA-17754" })).toHaveAttribute("href", UPSTREAM);
   // That version was tried, and showed none of them.
   await page.getByRole("searchbox").fill("4.4.0");

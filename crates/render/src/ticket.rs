@@ -455,6 +455,13 @@ fn logged(link: &Link) -> Option<String> {
     Some(who.unwrap_or_else(|| "proxy: ".into()) + &line)
 }
 
+/// What the run left open, in sentences. A report that has only the codes of its reasons gives these codes.
+fn not_known(report: &Report) -> Option<String> {
+    let sentences = Vec::from_iter(report.reason_details.iter().map(|one| one.message.as_str()));
+    let text = if sentences.is_empty() { report.reasons.join(", ") } else { sentences.join(" ") };
+    (!text.is_empty()).then_some(text)
+}
+
 /// What took part, and how it was set.
 fn settings(report: &Report, origin: &Origin, setup: &Setup) -> Rows {
     if report.is_of_application() {
@@ -493,7 +500,7 @@ fn settings(report: &Report, origin: &Origin, setup: &Setup) -> Rows {
         ("verdict", Some(report.verdict.to_string())),
         // Perjury's own recorder vouches for all of them.
         ("claims", claims::holding(report).filter(|_| origin.seed.is_none())),
-        ("not known", Some(report.reasons.join(", ")).filter(|reasons| !reasons.is_empty())),
+        ("not known", not_known(report)),
     ];
     listed
         .into_iter()

@@ -458,7 +458,7 @@ export const KNOWN: KnownFinding[] = [
   {
     ...UNPUBLISHED,
     signature: "late-end-of-transaction",
-    title: "a late request ended a later transaction",
+    title: "a delayed EndTxn ended the next transaction",
     harm: "2 inputs were processed twice",
     upstream: UPSTREAM,
   },

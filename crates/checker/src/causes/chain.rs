@@ -370,7 +370,7 @@ pub(super) fn elected(ctx: &Context<'_>, term: &LeaderEpoch, remark: &str) -> Li
     let epoch = term.epoch.map_or_else(String::new, |epoch| format!(" in epoch {epoch}"));
     let (from, end) = match term.start {
         Some(start) => {
-            (format!(", from offset {start}"), format!(", its log ending at offset {start}"))
+            (format!(", from offset {start}"), format!(", with a log end offset of {start}"))
         }
         None => (String::new(), String::new()),
     };
@@ -392,8 +392,7 @@ pub(super) fn cut(ctx: &Context<'_>, key: &str, what: &ReplicaEvent) -> Option<L
         }
         ReplicaStep::Recovered { end } => {
             let label = format!("restarts; its log ends at offset {end}");
-            let text =
-                format!("Broker {node} came back, and its log of {key} ended at offset {end}.");
+            let text = format!("Broker {node} came back with a log end offset of {end} in {key}.");
             of_node(ctx, Step::Restarted, at, label, text)
         }
         ReplicaStep::BeginningMoved { to } => {

@@ -124,7 +124,7 @@ pub(super) fn replaced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pr
     ctx.observed().ownership.assigned_in(&key, given)?;
     let (cause, why) = if was_not_informed(ctx, &key, (given, went_on), claimed)? {
         let why = format!(
-            "The coordinator assigned {key} to {} without waiting for its previous owner, {}, which carried on and was never told.",
+            "The coordinator assigned partition {key} to {} without waiting for its previous owner, {}, which carried on and was never told.",
             chain::named(ctx, "consumer", given),
             chain::named(ctx, "consumer", went_on),
         );

@@ -190,8 +190,8 @@ pub(super) fn at_fault(
 
 fn how_to_decide(ctx: &Context<'_>) -> String {
     let replay = |client: &str| {
-        // The command comes first, because a summary may have room for only the beginning.
-        format!("`perjury replay` with `--client {client}` can rule out the client")
+        // Two sentences, because a summary may have room for only the first.
+        format!("use `perjury replay` with `--client {client}`. That can rule out the client")
     };
     match ctx.history.driven_library() {
         Some(_) => replay(LIBRDKAFKA),

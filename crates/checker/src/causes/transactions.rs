@@ -13,8 +13,8 @@ use crate::observations::{Committed, Init, Op, asked_offsets};
 use perjury_history::Kind;
 use perjury_model::transactions::{LateRequest, OpenUntil, Transaction};
 
-pub(super) const LATE_END: &str = "The coordinator ended transactions that their producers had not ended: a late request to end one transaction was \
-                        applied to a later one.";
+pub(super) const LATE_END: &str = "An EndTxn request arrived late, after its own transaction had ended. The coordinator applied it \
+                        to the producer's next transaction.";
 
 /// The request of its own producer, to commit or to abort, that can have arrived while a transaction was open.
 pub(super) fn late_request(

@@ -264,7 +264,7 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
         said.push("Consumers receive the deleted values again. The missing tombstones count as lost records.".into());
     }
     if harm.records_hidden > 0 {
-        said.push("Hidden records count as lost: they are in the log, but read_committed consumers skip them.".into());
+        said.push("Hidden records count as lost, because consumers skip them.".into());
     }
     if is_intact {
         said.push(match (undetermined, acknowledged) {

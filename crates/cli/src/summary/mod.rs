@@ -74,6 +74,7 @@ pub(crate) fn of(report: &Report, next: &[Next], run: Option<&Path>) -> String {
         entries.extend(report.ledger.as_ref().map(|ledger| fates(report, &ledger.fates)));
         entries.extend(findings(report));
         entries.extend(report_to(report));
+        entries.extend(further_remedies(report));
     }
     entries.extend(reasons(report));
     entries.extend(goals(&report.goals));
@@ -157,6 +158,18 @@ fn report_to(report: &Report) -> Option<Entry> {
         _ => crate::causes::remedy(worst.cause.as_deref()?)?,
     };
     Some(Entry::new("Remedy", PLAIN).with(&text, PLAIN))
+}
+
+/// Where to read about the violations after the worst one, since a summary has room for only one remedy.
+fn further_remedies(report: &Report) -> Option<Entry> {
+    let further = report.findings.iter().take(FINDINGS_MAX).skip(1);
+    let causes = further
+        .filter(|one| one.judgement == Judgement::Violation)
+        .filter_map(|one| one.cause.as_deref())
+        .filter(|cause| crate::causes::remedy(cause).is_some());
+    let commands = Vec::from_iter(causes.map(|cause| format!("`perjury explain {cause}`")));
+    let text = format!("For more remedies, run {}.", commands.join(" and "));
+    (!commands.is_empty()).then(|| Entry::new("Also", PLAIN).with(&text, PLAIN))
 }
 
 /// Whether the cause of the worst violation is proved. That cause matters more than an outage or a note.

@@ -105,6 +105,17 @@ fn a_cut_leaves_out_a_sentence_that_has_only_just_begun() {
 }
 
 #[test]
+fn a_second_violation_names_the_command_that_prints_its_remedy() {
+    let anomalies = json!({"lost-write": anomaly("Lost", "violation"), "duplicate": anomaly("Twice", "violation")});
+    let mut findings = [finding("lost-write", "Why.", &[]), finding("duplicate", "Why.", &[])];
+    findings[0]["cause"] = json!("acknowledged-early");
+    findings[1]["cause"] = json!("retry-appended-again");
+    let text = plain(&report("invalid", json!({"anomalies": anomalies, "findings": findings})));
+    assert!(text.contains("run `perjury explain retry-appended-again`."), "{text}");
+    assert!(!text.contains("perjury explain acknowledged-early"), "{text}");
+}
+
+#[test]
 fn only_the_ledger_counts_lost_records() {
     let anomalies = json!({"lost-write": anomaly("Lost", "violation")});
     let findings = [finding("lost-write", "It was not replicated.", &[])];

@@ -30,7 +30,7 @@ pub const BRIEF: [(&str, &str); 56] = [
     ("fetched-batches-disordered", "a Fetch response had its batches out of order"),
     ("largest-timestamp-misplaced", "the largest timestamp came with the offset of a later record"),
     ("last-replica-lost-tail", "the last in-sync replica lost data and became leader again"),
-    ("late-end-of-transaction", "a late request ended a later transaction"),
+    ("late-end-of-transaction", "a delayed EndTxn ended the next transaction"),
     ("late-offset-commit", "an offset commit was accepted after its transaction had ended"),
     ("late-offsets-overwrote", "a late request replaced the offsets of the next transaction"),
     ("late-write-accepted", "a write was accepted after its transaction had ended"),

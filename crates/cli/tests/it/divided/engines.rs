@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The file of this name in the manual.
 fn example(name: &str) -> String {
     let page = fs::read_to_string("../../web/manual/several-machines.md").unwrap();
-    let (_, rest) = page.split_once(&format!("as `{name}`:\n\n```")).unwrap();
+    let (_, rest) = page.split_once(&format!("`{name}`:\n\n```")).unwrap();
     rest.split_once('\n').unwrap().1.split_once("```").unwrap().0.to_owned()
 }
 
