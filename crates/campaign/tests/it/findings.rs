@@ -103,6 +103,23 @@ fn an_absence_explains_no_deleted_value_that_every_replica_has() {
 }
 
 #[test]
+fn a_leader_with_a_divergent_log_is_not_taken_for_one_that_skips_records_or_lags() {
+    let Recorded { report, .. } = &lookalike("divergent-log-kept");
+    for anomaly in ["int-poll-skip", "offset-regression"] {
+        assert!(report.violations().any(|(name, _)| name == anomaly), "{anomaly}");
+    }
+    let causes = report.findings.iter().filter_map(|finding| finding.cause.as_deref());
+    assert_eq!(Vec::from_iter(causes), ["divergent-log-kept"]);
+}
+
+#[test]
+fn records_that_a_consumer_drops_after_a_missed_marker_prove_no_kind_of_fetch() {
+    let Recorded { report, .. } = &lookalike("fetch-begins-too-late");
+    assert!(report.violations().any(|(name, _)| name == "int-poll-skip"));
+    assert!(!signatures(report).contains(&"waiting-fetch-skips"), "{:?}", signatures(report));
+}
+
+#[test]
 fn an_acknowledgement_with_an_older_offset_proves_no_reordering() {
     let Recorded { report, .. } = &lookalike("taken-for-retry");
     assert!(report.violations().any(|(name, _)| name == "int-nonmonotonic-send"));

@@ -12,7 +12,7 @@ use crate::facts::Context;
 use crate::finding::{Link, Step};
 use crate::names::cause;
 use crate::observations::period;
-use crate::observations::{Ends, FIGURES, LEADER_EPOCH, Op};
+use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LEADER_EPOCH, Op};
 use perjury_model::Period;
 use perjury_model::log::LeaderEpoch;
 
@@ -53,7 +53,9 @@ pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof
     }
     let is_late = ctx.history.time(earlier.invoked)? >= term.time;
     let had_answered = names(earlier, term) || more > start || (more == start && is_late);
-    let (cause, why, by) = if by_new && more <= start {
+    // A leader whose high watermark has reached the start of its epoch knows all that was committed, whatever else it reports.
+    let has_caught_up = later.figures[HIGH_WATERMARK].is_some_and(|watermark| watermark >= start);
+    let (cause, why, by) = if by_new && more <= start && !has_caught_up {
         let why = format!(
             "Broker {} became leader of {name} and reported the end of the log before it knew how far its predecessor had committed.",
             term.node

@@ -21,7 +21,7 @@ use crate::observations::{Message, Renumber};
 use perjury_history::{F, KeyId, Process};
 use perjury_model::{Answer, Period};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long brokers hold a fetch back for which there is nothing new: `fetch.max.wait.ms` is 500 by default.
 const WAITED_NS: i64 = 500_000_000;
@@ -51,8 +51,19 @@ impl Message for Skip {
     }
 }
 
+/// Whether polls skipped to offsets of one topic-partition that are closer together than an index's entries.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Scatter {
+    No,
+    /// Only if skips count that may be the result of an earlier skip.
+    Maybe,
+    Yes,
+}
+
+impl Message for Scatter {}
+
 /// The first skipped record that was older than its consumer's assignment, the first that was new, and whether skips are scattered.
-pub(super) const SKIPS: Question<(), (Option<Skip>, Option<Skip>, bool)> =
+pub(super) const SKIPS: Question<(), (Option<Skip>, Option<Skip>, Scatter)> =
     Question::new("skips", |ctx, ()| {
         let assigned = assignments(ctx);
         let is_old = |sent: usize, poll: usize| {
@@ -65,7 +76,7 @@ pub(super) const SKIPS: Question<(), (Option<Skip>, Option<Skip>, bool)> =
             let times = asked.zip(ctx.history.time(sent));
             times.is_some_and(|(asked, written)| asked - written <= WAITED_NS)
         };
-        (passed_over(ctx, is_old), passed_over(ctx, is_new), is_scattered(ctx))
+        (passed_over(ctx, is_old), passed_over(ctx, is_new), scatter(ctx))
     });
 
 /// Proves which kind of fetch skipped records.
@@ -73,16 +84,16 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
     let (old, new, scattered): (Vec<_>, Vec<_>, Vec<_>) = ctx.gather(&SKIPS).collect();
     let [old, new] =
         [old, new].map(|all| all.into_iter().flatten().min_by_key(|case| (case.key, case.poll)));
-    let is_scattered = scattered.contains(&true);
+    let scatter = scattered.into_iter().max().unwrap_or(Scatter::No);
     if let Some(case) = old {
-        if is_scattered {
+        if scatter != Scatter::No {
             return None;
         }
         let why = "Brokers answered fetches from a later offset than was asked for: consumers missed records that were in the log \
                    before they began to fetch.";
         return Some(proof(ctx, &case, cause::FETCH_BEGINS_TOO_LATE, why));
     }
-    let case = new.filter(|_| is_scattered)?;
+    let case = new.filter(|_| scatter == Scatter::Yes)?;
     let why = "Consumers that had caught up and were waiting received only the newest records, not those from their position on.";
     Some(proof(ctx, &case, cause::WAITING_FETCH_SKIPS, why))
 }
@@ -180,7 +191,10 @@ fn skip(
     let (offset, written) = (table.offset_at(place), ctx.answered_at(sent, key, slot)?);
     let (name, since) = (ctx.key(key), Period { from: written, to: i64::MAX });
     let log = ctx.model.logs.of(&name)?;
-    let node = log.kept_by_all(offset, written).and(log.lasting_writer_of(offset, written))?.node;
+    let writer = log.kept_by_all(offset, written).and(log.lasting_writer_of(offset, written))?;
+    if log.has_divergent_leader(offset, writer) {
+        return None;
+    }
     // After a rollback, the poll may have read another version of the log, or the record may have got another marker. A rollback before
     // the record was written counts too, since a consumer may return records that it fetched long ago.
     let is_rolled_back = ctx.model.rollback(&name, Period { from: i64::MIN, ..since }).is_some()
@@ -191,16 +205,33 @@ fn skip(
         offset,
         sent,
         poll,
-        node,
+        node: writer.node,
     })
 }
 
-/// Whether polls skipped to offsets of one topic-partition that are closer together than an index's entries.
-fn is_scattered(ctx: &Context<'_>) -> bool {
-    ctx.walk.passages.iter().any(|passages| {
-        let mut ends: Vec<u32> = passages.iter().map(|passage| passage.end).collect();
-        ends.sort_unstable();
-        ends.dedup();
-        ends.windows(2).any(|pair| pair[1] - pair[0] < INDEX_RECORDS)
-    })
+/// A consumer that misses an abort marker also drops that producer's later records, wherever they are. With transactions, therefore, only
+/// a consumer's first skip is certain to end where a response began.
+fn scatter(ctx: &Context<'_>) -> Scatter {
+    let of_partition = |(key, passages): (KeyId, &Vec<Gap>)| {
+        let has_transactions = ctx.index.key(key).producers.has_transactions;
+        let mut in_order = Vec::from_iter(passages);
+        in_order.sort_by_key(|passage| (passage.row, passage.first));
+        let mut consumers = BTreeSet::new();
+        let certain = in_order.into_iter().filter(|passage| {
+            !has_transactions || consumers.insert(ctx.history.process(passage.row as usize))
+        });
+        if end_close_together(certain) {
+            Scatter::Yes
+        } else if end_close_together(passages) {
+            Scatter::Maybe
+        } else {
+            Scatter::No
+        }
+    };
+    (0..).map(KeyId).zip(&ctx.walk.passages).map(of_partition).max().unwrap_or(Scatter::No)
+}
+
+fn end_close_together<'g>(passages: impl IntoIterator<Item = &'g Gap>) -> bool {
+    let ends = BTreeSet::from_iter(passages.into_iter().map(|passage| passage.end));
+    ends.iter().zip(ends.iter().skip(1)).any(|(lower, higher)| higher - lower < INDEX_RECORDS)
 }

@@ -214,6 +214,13 @@ impl PartitionLog {
         Lack::NeverHadIt
     }
 
+    /// Whether a later leader had kept records of its own at this offset, and so served another version of the log than `writer` wrote.
+    #[must_use]
+    pub fn has_divergent_leader(&self, offset: i64, writer: &LeaderEpoch) -> bool {
+        let mut later = self.leaders().iter().filter(|leader| leader.time > writer.time);
+        later.any(|leader| self.own_tail(offset, writer, leader).is_some())
+    }
+
     /// The event in which a later leader began to follow `writer` with records of its own that cover this offset, and kept them.
     fn own_tail(
         &self,
