@@ -41,8 +41,9 @@ pub(crate) fn facts(entry: &GlossaryEntry) -> [(&'static str, String); 6] {
 
 /// The usual reasons for an unknown verdict, each with the manual's advice.
 fn reasons() -> impl Iterator<Item = (&'static str, String)> {
-    let table = TROUBLESHOOTING.lines().skip_while(|line| !line.starts_with("| reason |")).skip(2);
-    let rows = table.map_while(|row| row.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "));
+    let tables = TROUBLESHOOTING.split("\n\n").filter(|part| part.starts_with("| reason |"));
+    let rows = tables.flat_map(|table| table.lines().skip(2));
+    let rows = rows.filter_map(|row| row.strip_prefix("| ")?.strip_suffix(" |")?.split_once(" | "));
     rows.flat_map(|(codes, advice)| {
         codes.split(", ").map(move |code| (code.trim_matches('`'), without_links(advice)))
     })

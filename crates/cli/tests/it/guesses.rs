@@ -69,8 +69,9 @@ fn tickets_promises_reasons_and_faults_are_explained() {
         ("explain KAFKA-17754", "Cause late-end-of-transaction"),
         ("explain durability", "lost-write"),
         ("explain no-duplicates", "no second copy"),
-        ("explain no-fault-witnessed", "--faults"),
+        ("explain no-fault-witnessed", "--nemesis kill"),
         ("explain no-producer-log", "What to do: No file shows what was sent."),
+        ("explain late-effects", "What to do: Your application did not finish"),
         ("faults", "late-request: "),
     ] {
         let text = said(Path::new("."), line, 0);
