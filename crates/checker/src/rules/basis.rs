@@ -16,6 +16,12 @@ fn has_survived(ctx: &Context<'_>, id: KeyId, slot: Slot, offset: Option<i64>) -
     last_read.zip(ctx.around.final_read.as_ref()).is_some_and(|(seen, read)| seen.row > read.begin)
 }
 
+/// Whether clients saw this record at an offset at which the final read did not return it.
+fn has_lost_a_copy(ctx: &Context<'_>, id: KeyId, slot: Slot) -> bool {
+    let key = ctx.index.key(id);
+    key.places(slot).into_iter().any(|at| !has_survived(ctx, id, slot, Some(key.offset_at(at))))
+}
+
 /// The record that the last version of the log has at this place.
 pub(super) fn survivor(ctx: &Context<'_>, id: KeyId, place: u32) -> Option<Slot> {
     let key = ctx.index.key(id);
@@ -71,17 +77,19 @@ pub(super) fn of(ctx: &Context<'_>, case: &Case<'_>, subject: Subject) -> Option
         let from = time(sent.map_or(first, |sent| sent.min(first))).unwrap_or(i64::MIN);
         return Some(Basis { period: Period { from, to }, offset: offset.unwrap_or(i64::MAX) });
     };
-    let (writer, is_copied) = (key.writer(slot), key.places(slot).len() > 1);
+    let writer = key.writer(slot);
+    // Copies that are all in the last version of the log do not come from different versions.
+    let has_moved = key.places(slot).len() > 1 && has_lost_a_copy(ctx, id, slot);
     let sent = time(key.sent_at(slot).map_or(first, |sent| sent.min(first))).unwrap_or(i64::MIN);
     let answered = writer
-        .filter(|row| ctx.is_ok(*row) && !is_copied)
+        .filter(|row| ctx.is_ok(*row) && !has_moved)
         .and_then(|row| ctx.answered_at(row, id, slot));
     let others = case.rows.iter().filter(|row| Some(**row) != writer).filter_map(|row| time(*row));
     // An operation that passed the offset before the record was written there has seen an earlier version.
     let earlier = others.min().filter(|seen| Some(*seen) < answered);
     let period =
         Period { from: earlier.or(answered).unwrap_or(sent), to: to.max(answered.unwrap_or(to)) };
-    let is_untouched = earlier.is_none() && !is_copied && has_survived(ctx, id, slot, offset);
+    let is_untouched = earlier.is_none() && !has_moved && has_survived(ctx, id, slot, offset);
     // No version of a log has a record that was refused.
     let is_refused = subject.damage == Damage::Exposed && !key.producers.has_transactions;
     // The record of a transaction rests on its marker too.

@@ -161,6 +161,22 @@ fn unrelated_damage_in_the_recording_of_a_known_bug_is_a_new_finding() {
     assert!(hidden.is_empty() && planted > 80, "seed {seed}, of {planted}:\n{}", hidden.join("\n"));
 }
 
+/// Each of these records was sent before a power loss, and acknowledged by the next leader.
+#[test]
+fn a_truncation_does_not_explain_copies_that_are_all_in_the_final_read() {
+    for (name, key, value) in [
+        ("last-replica-lost-tail", "perjury-queue-0", 68),
+        ("power-loss-of-a-former-follower", "perjury-admin-1", 495),
+    ] {
+        let mut run = Recording::named(name);
+        let record = intact(&run).into_iter().find(|(_, one)| one.0 == key && one.1 == value);
+        plant(&mut run, Damage::Duplicate, &record.expect(name));
+        let report = run.report();
+        let found = BTreeSet::from_iter(signatures(&report));
+        assert_eq!(found, BTreeSet::from(["duplicate", "last-replica-lost-tail"]), "{name}");
+    }
+}
+
 /// A request to delete the records of this partition below offset 111 got no answer, and the log starts at 0 to the end.
 #[test]
 fn a_deletion_excuses_a_missing_record_only_if_the_log_may_start_after_it() {
