@@ -82,11 +82,14 @@ impl Entry {
         Some(rows.into_iter().map(|row| (row, *style)).collect())
     }
 
-    /// Keeps at most this many rows, and marks the cut.
+    /// Keeps at most this many rows, and marks the cut unless the mark would displace the end of a complete sentence.
     fn cut_end(&mut self, most: usize) {
         let width = self.width();
         self.rows.truncate(most);
         let Some((last, _)) = self.rows.last_mut() else { return };
+        if last.ends_with('.') && display_width(last) + 2 > width {
+            return;
+        }
         // Whole words go, since a part of a number would be another number.
         while display_width(last) + 2 > width {
             let end = last.rfind(' ').or(last.char_indices().last().map(|(at, _)| at));

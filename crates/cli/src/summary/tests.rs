@@ -105,6 +105,15 @@ fn a_cut_leaves_out_a_sentence_that_has_only_just_begun() {
 }
 
 #[test]
+fn a_cut_keeps_a_sentence_that_fills_its_row() {
+    let rest = "x".repeat(crate::style::COLUMNS - layout::INDENT - "It was late. .".len());
+    let whole = format!("It was late. {rest}.");
+    let entry = Entry::new("Cause", PLAIN).with(&whole, PLAIN).with("A further text.", PLAIN);
+    let fitted = layout::fit(vec![entry], 1).concat();
+    assert_eq!(anstream::adapter::strip_str(&fitted[0]).to_string(), format!("Cause      {whole}"));
+}
+
+#[test]
 fn a_second_violation_names_the_command_that_prints_its_remedy() {
     let anomalies = json!({"lost-write": anomaly("Lost", "violation"), "duplicate": anomaly("Twice", "violation")});
     let mut findings = [finding("lost-write", "Why.", &[]), finding("duplicate", "Why.", &[])];
