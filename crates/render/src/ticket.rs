@@ -468,13 +468,12 @@ fn settings(report: &Report, origin: &Origin, setup: &Setup) -> Rows {
         let trials = report.story.iter().map(|sentence| sentence.text.as_str());
         let trials =
             trials.chain(report.notes.iter().map(String::as_str)).collect::<Vec<_>>().join(" ");
-        let doubts = report.reason_details.first().map(|reason| reason.message.clone());
         let listed = [
             ("promise", Some(report.contract.name.clone())),
             ("trials", Some(trials).filter(|text| !text.is_empty())),
             ("versions", Some(origin.versions_line()).filter(|versions| !versions.is_empty())),
             ("verdict", Some(report.verdict.to_string())),
-            ("not known", doubts),
+            ("not known", not_known(report)),
         ];
         return listed.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     }

@@ -111,7 +111,7 @@ fn example(ctx: &Context<'_>, (row, id, slot, offset, what): Details<'_>) -> Exa
         |other| format!("it was sent to {other}"),
     );
     example.sentence =
-        format!("{} {}{around}; {difference}.", ctx.read_by(row), ctx.placed(id, slot, offset),);
+        format!("{} {}{around}; {difference}.", ctx.read_by(row), ctx.placed(id, slot, offset));
     example.fault = fault;
     example
 }
