@@ -182,6 +182,8 @@ impl Removals {
         let deletions = self.deleted.get(&id)?;
         let key = ctx.index.key(id);
         let sent = key.sent_at(slot).filter(|_| !key.was_sent_again(slot));
+        // A record that was read before the send of its value is older than the history, and was there when it was read.
+        let sent = sent.map(|sent| key.first_read(slot).map_or(sent, |read| read.min(sent)));
         let mut possible = deletions.all().at_least(BELOW, place.unwrap_or(i64::MIN));
         if !ctx.clocks.are_several {
             possible = possible

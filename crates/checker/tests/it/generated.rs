@@ -143,6 +143,13 @@ fn of_equal_records_without_offsets_the_one_that_may_be_lost_is_the_missing_one(
     assert_ne!(report.verdict, Verdict::Invalid);
 }
 
+/// A record from an earlier part is read and deleted. Later, a send with acks=0 repeats its value.
+#[test]
+fn a_deletion_covers_a_record_that_was_read_before_its_value_was_sent_again() {
+    let report = judge(&generate(36_468).jsonl_without(Omission::Beginning, 36_468));
+    assert_ne!(report.verdict, Verdict::Invalid);
+}
+
 #[test]
 fn knowing_less_never_accuses() {
     let mut wrong = Wrong::default();
@@ -171,9 +178,9 @@ fn a_process_that_polls_on_after_a_lost_answer_is_not_accused() {
     assert_eq!(wrong.count(), 0, "\n{}", wrong.list());
 }
 
-/// Seeds beyond those of CI whose planted answer is a hole after an election, a missing record without an offset beside a transaction, or a
-/// repeated value at an offset that a later send got after an unclean election.
-const KEPT_PLANTED: [u64; 7] = [9_244, 2_392, 26_898, 4_603, 18_473, 31_089, 62_979];
+/// Seeds beyond those of CI whose planted answer is a hole after an election (also just after a deletion), a missing record without an offset
+/// beside a transaction, or a repeated value at an offset that a later send got after an unclean election.
+const KEPT_PLANTED: [u64; 8] = [9_244, 2_392, 26_898, 4_603, 18_473, 31_089, 62_979, 77_923];
 
 /// Whether the final read skips an offset, although the log has no transaction markers and is not compacted.
 fn has_hole(partition: &Partition) -> bool {
@@ -183,9 +190,14 @@ fn has_hole(partition: &Partition) -> bool {
         Request::Poll(_, _, records) => &records[..],
         _ => &[],
     }));
-    let deletes = partition.operations.iter().any(|one| matches!(one.request, Request::Delete(..)));
-    let keeps_all = !partition.topic.ages && partition.topic.keeps.is_none() && !deletes;
-    let lacks_head = keeps_all && read.first().is_some_and(|first| first.offset > 0);
+    let deleted_below = partition.operations.iter().filter_map(|one| match one.request {
+        Request::Delete(below) => Some(below.unwrap_or(i64::MAX)),
+        _ => None,
+    });
+    let latest_start = deleted_below.max().unwrap_or(0);
+    let has_retention = partition.topic.ages || partition.topic.keeps.is_some();
+    let lacks_head =
+        !has_retention && read.first().is_some_and(|first| first.offset > latest_start);
     !partition.topic.compacted
         && partition.writes().all(|(send, _)| send.transaction.is_none())
         && (lacks_head || read.windows(2).any(|pair| pair[0].offset + 1 < pair[1].offset))
