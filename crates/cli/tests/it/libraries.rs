@@ -253,7 +253,9 @@ fn audits_find_the_bugs_of_libraries() {
             "{name}"
         );
     }
-    for (name, _) in &cards {
+    for (name, card) in &cards {
+        let is_kept = |row: &Value| row["standing"] == "kept";
+        assert!(card["rows"].as_array().unwrap().iter().any(is_kept), "{name} was not tested");
         assert!(
             findings(name).iter().all(|one| one["party"].is_null() || one["party"] == "client"),
             "{name}"

@@ -221,7 +221,8 @@ impl Package {
                     "install",
                     "--quiet",
                     "--disable-pip-version-check",
-                    "--only-binary=:all:",
+                    // Old releases, and some codecs, have no wheel for the newest Python.
+                    "--prefer-binary",
                     &wanted,
                 ];
                 run(draft.join("venv/bin/python"), &args, draft).await
