@@ -56,7 +56,7 @@ pub(super) fn confirm(bundle: &Path) {
         .collect::<Vec<()>>()
         .len();
     assert!(requests >= 2, "{text}");
-    let [started] = all(r"\| time 0 \| (\S+)", &text).remove(0);
+    let [started] = all(r"\| times count from \| ([^,]+),", &text).remove(0);
     let started = chrono::DateTime::parse_from_rfc3339(&started).unwrap().timestamp_millis();
     for [s, ms, kind, id, epoch, offset] in all(
         r"(\d+)\.(\d+) s: The (\w+) marker of producer id (\d+), epoch (\d+), was written at offset (\d+)",
@@ -87,9 +87,9 @@ pub(super) fn confirm(bundle: &Path) {
             log(&broker).lines().filter(|line| near.iter().any(|time| line.contains(time))),
         );
         assert!(!lines.is_empty(), "broker {broker} logged nothing at {time}");
-        all(r"((?:offset|epoch) \d+)", &rest)
-            .iter()
-            .for_each(|[fact]| expect(&lines, &format!(r"{fact}\b"), &rest));
+        let facts = all(r"(offset|epoch) (?:of )?(\d+)", &rest);
+        assert!(!facts.is_empty() || !rest.contains("offset"), "{rest}");
+        facts.iter().for_each(|[name, n]| expect(&lines, &format!(r"{name} {n}\b"), &rest));
     }
 }
 
