@@ -135,8 +135,12 @@ impl<'r> Defect<'r> {
         }
     }
 
-    /// Such as "an acknowledged record is missing in Fetch, with lz4".
+    /// Such as "an acknowledged record is missing in Fetch, in a sequence with lz4".
     fn title(&self) -> String {
+        self.problem_and_features("in a sequence with")
+    }
+
+    fn problem_and_features(&self, between: &str) -> String {
         let title = format!("{} in {}", self.rule.problem, self.rule.api);
         let implied = |feature: &&String| {
             **feature == self.rule.api
@@ -146,14 +150,15 @@ impl<'r> Defect<'r> {
         };
         match Vec::from_iter(self.features.iter().filter(|one| !implied(one))) {
             features if features.is_empty() => title,
-            features => format!("{title}, with {}", words::list(&features)),
+            features => format!("{title}, {between} {}", words::list(&features)),
         }
     }
 
     /// The features of an unshrunk sequence are mostly chance, and would make it a new finding in every run.
     fn signature(&self) -> String {
         let title = match (self.is_unshrunk, self.published) {
-            (false, _) => self.title(),
+            // Users list signatures in files of known findings, so these words must not change.
+            (false, _) => self.problem_and_features("with"),
             (true, Some(bug)) => format!("{} not shrunk", bug.cause),
             (true, None) => format!("{} in {} not shrunk", self.rule.problem, self.rule.api),
         };

@@ -45,8 +45,8 @@ pub(super) fn overwritten(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option
         did(ctx, Step::Read, poll, None, received),
     ];
     let why = format!(
-        "A batch for {name} expired, and the producer reused its buffer while it was still sending it. So broker {node} got records of \
-         {other}, a partition that it never led."
+        "A batch for {name} expired, and the producer reused its buffer while it was still sending it. The buffer then held records of \
+         {other}, so they reached broker {node}, which never led that partition."
     );
     Some(
         Proof::new(cause::EXPIRED_BATCH_OVERWRITTEN, why, name.to_owned(), chain)

@@ -305,13 +305,13 @@ fn replaced(
             links.extend(cut(ctx, name, restart));
             links.extend(chain::out_of_sync(ctx, (name, record.log), follower, new, next.time));
             let followed = if had_it {
-                ", which had that record, truncated it away"
+                " truncated its own copies"
             } else {
                 " truncated its own log to match"
             };
             let why = format!(
-                "Broker {new} was the last in-sync replica of {name} when it lost data. It became leader again without offset {offset}, and broker \
-                 {follower}{followed}."
+                "Broker {new} was the last in-sync replica of {name} when it lost data. It became leader again without the records from offset {offset} on, \
+                 and broker {follower}{followed}."
             );
             (why, ", without the record")
         }

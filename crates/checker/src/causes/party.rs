@@ -191,12 +191,15 @@ pub(super) fn at_fault(
 fn how_to_decide(ctx: &Context<'_>) -> String {
     let replay = |client: &str| {
         // Two sentences, because a summary may have room for only the first.
-        format!("use `perjury replay` with `--client {client}`. That can rule out the client")
+        format!(
+            "the evidence is not conclusive. To rule out the client, use `perjury replay` with `--client {client}`"
+        )
     };
     match ctx.history.driven_library() {
         Some(_) => replay(LIBRDKAFKA),
         None if ctx.history.needs_librdkafka() => {
-            "the evidence does not show which, and no other library supports the options of this run".to_owned()
+            "the evidence is not conclusive, and no other library supports the options of this run"
+                .to_owned()
         }
         None => replay("java"),
     }

@@ -515,7 +515,7 @@ fn faults_took_effect(
         gate.reason(
             "no-fault-witnessed",
             format!(
-                "Faults were requested ({}), {tried}, and no fault was witnessed: the cluster was not tested under them.{why}",
+                "Perjury saw none of the requested faults take effect ({}; {tried}), so the cluster was not tested under them.{why}",
                 words::list(&asked)
             ),
         );

@@ -19,12 +19,12 @@ fn legal_under(report: &Report, entry: &Entry) -> String {
     let is_refuted = |model: &str| contract.refuted.iter().any(|refuted| refuted == model);
     let legal = legal_if(report, entry);
     match contract.strongest.first() {
-        _ if is_refuted(names::WEAKEST_MODEL) => "No standard model allows it.".to_owned(),
+        _ if is_refuted(names::WEAKEST_MODEL) => "No standard model allows this result.".to_owned(),
         Some(model) if !contract.refuted.is_empty() => format!(
-            "It is legal under {model}: if the store promises no more, choose that with --consistency-model."
+            "This result is legal under {model}: if the store promises no more, choose that with --consistency-model."
         ),
-        _ if legal.is_empty() => "No configuration makes it legal.".to_owned(),
-        _ => format!("It would be legal under {legal}."),
+        _ if legal.is_empty() => "No configuration makes this result legal.".to_owned(),
+        _ => format!("This result would be legal under {legal}."),
     }
 }
 

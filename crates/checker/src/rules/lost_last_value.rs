@@ -85,14 +85,14 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let read = instead.and_then(|old| seen.get(&(id, old.slot)).copied());
         let found = instead.zip(read).map(|(old, read)| {
             let old = ctx.placed(id, old.slot, old.offset);
-            let whose =
-                if last.tombstone { "which it deletes" } else { "an older value of that key" };
-            format!("{} returned {old}, {whose}", ctx.op(read))
+            let what =
+                if last.tombstone { "the deleted value" } else { "an older value of that key" };
+            format!("Instead, {} returned {what}: {old}", ctx.op(read))
         });
-        let found = found.unwrap_or_else(|| "returned no value of that key at all".into());
+        let found = found.unwrap_or_else(|| "It returned no value of that key at all".into());
         let text = format!(
-            "{placed} is {what} key {name} and was acknowledged by {}{around}; the final read, which began afterwards and \
-             went past that offset, did not return it, and {found}.",
+            "{placed} is {what} key {name} and was acknowledged by {}{around}. The final read began afterwards and \
+             went past that offset, but did not return the record. {found}.",
             ctx.op(last.row),
         );
         let rows = [Some(last.row), instead.map(|old| old.row), read].into_iter().flatten();

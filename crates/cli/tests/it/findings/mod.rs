@@ -162,7 +162,7 @@ fn the_symptom_of_a_published_bug_is_new_in_a_fixed_release_and_in_another_produ
 fn a_finding_whose_party_is_undecided_shows_the_remedy_of_its_cause() {
     let (_, screen) = Recording::named("coordinator-behind").command("check h.jsonl", "");
     assert!(screen.contains("probably the broker"), "{screen}");
-    assert!(screen.contains("Remedy     Let consumers ask for stable offsets"), "{screen}");
+    assert!(screen.contains("Remedy     Make it harmless to process a record twice"), "{screen}");
 }
 
 #[test]
