@@ -181,7 +181,7 @@ fn blame(at_fault: AtFault) -> Option<String> {
     match (at_fault.party, at_fault.probably) {
         (Some(_), _) => Some(format!("{at_fault}.")),
         (None, Some(party)) => Some(format!(
-            "probably the {}. No captured traffic or broker log confirms what the client reported.",
+            "probably the {}. This rests on what the client reported, because the run has no captured traffic or broker log that proves it.",
             party.as_str()
         )),
         (None, None) => None,

@@ -340,7 +340,7 @@ fn final_read(around: &FaultTimeline, gate: &mut CoverageCheck) {
             };
             gate.reason(
                 crate::names::FINAL_READ_INCOMPLETE,
-                format!("The final read did not complete: {why}.{keys}"),
+                format!("The final read did not complete. The reason: {why}.{keys}"),
             );
         }
         Some(_) => {}
@@ -515,7 +515,7 @@ fn faults_took_effect(
         gate.reason(
             "no-fault-witnessed",
             format!(
-                "Perjury saw none of the requested faults take effect ({}; {tried}), so the cluster was not tested under them.{why}",
+                "Perjury saw none of the requested faults take effect. So the cluster was not tested under them ({}; {tried}).{why}",
                 words::list(&asked)
             ),
         );
@@ -526,7 +526,10 @@ fn faults_took_effect(
     if !missing.is_empty() {
         gate.reason(
             "faults-not-witnessed",
-            format!("Perjury never saw these faults take effect: {}.", words::list(&missing)),
+            format!(
+                "Perjury did not see every kind of fault take effect. Not seen: {}.",
+                words::list(&missing)
+            ),
         );
     }
     if ok.tested < TESTED_MIN {

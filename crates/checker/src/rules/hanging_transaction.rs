@@ -198,8 +198,8 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     tally.told(move |(first, last, stood)| {
         let offset = last.figures[LAST_STABLE];
         let text = format!(
-            "The last stable offset of {} stayed at {} for {}, from {} to {}, while the high watermark was at {}: a transaction that \
-             begins there was open all that time.",
+            "The last stable offset of {} stayed at {} for {}, from {} to {}, while the high watermark was at {}. The transaction that \
+             begins at the last stable offset was open all that time.",
             last.key,
             offset.unwrap_or_default(),
             duration(stood),
