@@ -113,6 +113,13 @@ fn a_leader_with_a_divergent_log_is_not_taken_for_one_that_skips_records_or_lags
 }
 
 #[test]
+fn a_tombstone_that_a_divergent_leader_never_had_is_not_put_down_to_compaction() {
+    let Recorded { report, .. } = &lookalike("divergent-log-compacted");
+    assert!(report.violations().any(|(name, _)| name == "lost-last-value"));
+    assert_eq!(signatures(report), ["divergent-log-kept"]);
+}
+
+#[test]
 fn records_that_a_consumer_drops_after_a_missed_marker_prove_no_kind_of_fetch() {
     let Recorded { report, .. } = &lookalike("fetch-begins-too-late");
     assert!(report.violations().any(|(name, _)| name == "int-poll-skip"));

@@ -40,14 +40,17 @@ pub(super) fn possible_cause(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Opt
     (case.has_older_value && was_compacted(ctx, case)?).then_some(possible)
 }
 
-/// Whether the case's record left a hole in a log that no leader has cut.
+/// Whether the case's record left a hole in a log that no leader has cut, and that every later leader had copied.
 fn was_compacted(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<bool> {
     let (offset, record) = (case.offset?, case.record?);
     // A record that was acknowledged after an election may well have been sent before it.
     let written = loss::first_seen(ctx, record.key, record.slot)?;
     let has_rival = super::slots(ctx, case.key?, offset, None).len() > 1;
-    let is_cut = case.log(ctx)?.first_without(offset, written, i64::MAX).is_some();
-    Some(!has_rival && !is_cut && !case.is_still_stored(ctx))
+    let log = case.log(ctx)?;
+    let is_cut = log.first_without(offset, written, i64::MAX).is_some();
+    let has_diverged =
+        log.leader_at(written).is_some_and(|writer| log.has_divergent_leader(offset, writer));
+    Some(!has_rival && !is_cut && !has_diverged && !case.is_still_stored(ctx))
 }
 
 fn missed_tombstone(ctx: &Context<'_>, case: &CaseToExplain<'_>, key: &str) -> Option<Proof> {
