@@ -48,8 +48,9 @@ fn was_compacted(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<bool> {
     let has_rival = super::slots(ctx, case.key?, offset, None).len() > 1;
     let log = case.log(ctx)?;
     let is_cut = log.first_without(offset, written, i64::MAX).is_some();
-    let has_diverged =
-        log.leader_at(written).is_some_and(|writer| log.has_divergent_leader(offset, writer));
+    let has_diverged = log
+        .writer_of(offset, written)
+        .is_some_and(|writer| log.has_divergent_leader(offset, writer));
     Some(!has_rival && !is_cut && !has_diverged && !case.is_still_stored(ctx))
 }
 
