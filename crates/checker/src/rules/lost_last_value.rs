@@ -85,9 +85,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let read = instead.and_then(|old| seen.get(&(id, old.slot)).copied());
         let found = instead.zip(read).map(|(old, read)| {
             let old = ctx.placed(id, old.slot, old.offset);
-            let what =
+            let older =
                 if last.tombstone { "the deleted value" } else { "an older value of that key" };
-            format!("Instead, {} returned {what}: {old}", ctx.op(read))
+            format!("Instead, {} returned {older}: {old}", ctx.op(read))
         });
         let found = found.unwrap_or_else(|| "It returned no value of that key at all".into());
         let text = format!(
