@@ -88,7 +88,7 @@ fn page(cause: &str, description: &Description, seen: &[Seen]) -> String {
     let mut text = format!("In short: {}.\n\n", prose(brief::brief(cause).unwrap()));
     if let Some(proof) = clients::cause(cause) {
         text += &format!(
-            "[The proxy](../clients.md#whose-bug-is-it) proves it: {}.\n\n",
+            "[The proxy](../client-libraries.md#whose-bug-is-it) proves it: {}.\n\n",
             proof.evidence
         );
     }

@@ -84,7 +84,10 @@ fn limits() {
 #[test]
 fn plan_files() {
     let lead = "A plan file is TOML, and describes the runs of [a campaign](run-a-campaign.md). `perjury campaign schema` prints \
-                this page as a JSON Schema, for editors.";
+                this page as a JSON Schema, for editors.\n\n\
+                You can write a key with dashes or with underscores. The aliases of an option also work as keys. For example, \
+                `--duration` is an alias of `--time-limit`, so in `[run]` you can write `duration = \"5s\"` instead of \
+                `time_limit = \"5s\"`.";
     let plan = perjury_campaign::plan_schema();
     let types = schema::page(&plan, &plan["$defs"]);
     expect_current("plan-files.md", "Plan files", &format!("{lead}\n\n{types}"));

@@ -360,7 +360,7 @@ fn the_manual_has_all_that_can_vary() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/manual/what-an-audit-varies.md");
     let [workloads, faults, settings, written] = tables();
     let page = format!(
-        "# What an audit varies\n\n[An audit](audit.md#how-it-explores) chooses its workloads, faults and settings from these tables.\n\n\
+        "# What an audit varies\n\n[An audit](audits.md#how-it-explores) chooses its workloads, faults and settings from these tables.\n\n\
          ## Workloads\n\nEvery workload checks durability, duplicates and order. An audit begins by running the workloads in the order \
          of this table, three at a time.\n\n{workloads}\n¹ The proxy never delivers this request late or twice, because Kafka makes no \
          promise for that case.\n\n\

@@ -9,6 +9,7 @@ pub(crate) mod reader;
 use crate::support::{left_out, perjury, stderr};
 use page::{Page, Step, Typed};
 use reader::Reader;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// The only commands that are not run here, because they build the program. `cargo xtask install` runs both installs and the demo, and
@@ -48,12 +49,6 @@ fn follow_some(path: &str, is_entered: impl Fn(&Typed) -> bool) {
         text = text.replace(&format!("```sh\n{}\n```", commands_for_postgresql()), "");
     }
     let page = Page::parse(&text);
-    for mention in &page.mentions {
-        let words: Vec<&str> = mention.split_whitespace().skip(1).chain(["--help"]).collect();
-        let help = perjury(&words);
-        assert!(help.status.success(), "{path} mentions `{mention}`: {}", stderr(&help));
-    }
-
     let reader = Reader::new();
     let (mut next, mut last_run, mut followed) = (0, None, 0);
     let mut misses = vec![0; page.steps.len()];
@@ -90,6 +85,26 @@ fn follow_some(path: &str, is_entered: impl Fn(&Typed) -> bool) {
         next += 1;
     }
     assert!(followed > 0, "{path} has no commands");
+}
+
+#[test]
+fn every_mentioned_command_exists() {
+    let manual = root().join("web/manual").read_dir().unwrap().map(|file| file.unwrap().path());
+    let pages = manual.filter(|path| path.extension().is_some_and(|e| e == "md"));
+    let mut pages_by_mention = BTreeMap::new();
+    for path in pages.chain([root().join("README.md")]) {
+        for mention in page::mentions(&std::fs::read_to_string(&path).unwrap()) {
+            pages_by_mention.insert(mention, path.clone());
+        }
+    }
+    assert!(pages_by_mention.contains_key("perjury serve"));
+    let refused = Vec::from_iter(pages_by_mention.iter().filter_map(|(mention, path)| {
+        let words: Vec<&str> = mention.split_whitespace().skip(1).chain(["--help"]).collect();
+        let help = perjury(&words);
+        (!help.status.success())
+            .then(|| format!("{} mentions `{mention}`: {}", path.display(), stderr(&help)))
+    }));
+    assert!(refused.is_empty(), "{}", refused.join("\n"));
 }
 
 #[test]
@@ -141,6 +156,11 @@ fn file_a_ticket() {
 #[test]
 fn check_files() {
     follow("web/manual/check-files.md");
+}
+
+#[test]
+fn input_formats() {
+    follow("web/manual/input-formats.md");
 }
 
 #[test]

@@ -9,8 +9,6 @@ pub(super) const SERVING: &str = "(Ctrl-C ends it)";
 #[derive(Debug, Default)]
 pub(super) struct Page {
     pub(super) steps: Vec<Step>,
-    /// The commands that sentences name, often in part.
-    pub(super) mentions: Vec<String>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -33,29 +31,31 @@ impl Page {
         let mut page = Page::default();
         let mut events = Parser::new_ext(markdown, Options::ENABLE_TABLES).into_offset_iter();
         while let Some((event, place)) = events.next() {
-            match event {
-                Event::Code(code) if code.starts_with("perjury ") => {
-                    page.mentions.push(code.into_string());
-                }
-                Event::Start(Tag::CodeBlock(kind)) => {
-                    let mut text = String::new();
-                    for (event, _) in events.by_ref() {
-                        let Event::Text(more) = event else {
-                            assert_eq!(event, Event::End(TagEnd::CodeBlock));
-                            break;
-                        };
-                        text.push_str(&more);
-                    }
-                    match saved_as.captures(&markdown[..place.start]) {
-                        Some(name) => page.steps.push(Step::Save { name: name[1].into(), text }),
-                        None => page.steps.extend(commands(&kind, &text).map(Step::Type)),
-                    }
-                }
-                _ => {}
+            let Event::Start(Tag::CodeBlock(kind)) = event else { continue };
+            let mut text = String::new();
+            for (event, _) in events.by_ref() {
+                let Event::Text(more) = event else {
+                    assert_eq!(event, Event::End(TagEnd::CodeBlock));
+                    break;
+                };
+                text.push_str(&more);
+            }
+            match saved_as.captures(&markdown[..place.start]) {
+                Some(name) => page.steps.push(Step::Save { name: name[1].into(), text }),
+                None => page.steps.extend(commands(&kind, &text).map(Step::Type)),
             }
         }
         page
     }
+}
+
+/// The commands that sentences name, often in part.
+pub(super) fn mentions(markdown: &str) -> Vec<String> {
+    let all = Parser::new_ext(markdown, Options::ENABLE_TABLES).filter_map(|event| match event {
+        Event::Code(code) if code.starts_with("perjury ") => Some(code.into_string()),
+        _ => None,
+    });
+    all.collect()
 }
 
 /// The commands of a block that is not a file. Blocks of other kinds are refused, since they might hide commands.
@@ -129,15 +129,14 @@ impl Typed {
 
 #[test]
 fn a_page_has_files_commands_and_mentions() {
-    let page = Page::parse(
-        "Save `perjury runs` as\n`a.toml`:\n\n```toml\nx = 1\n```\n\n```console\n$ one \\\ntwo  # exit code 2\nout\n$ three\n```\n\n\
-         ```yaml\n  - run: four\n```\n",
-    );
+    let text = "Save `perjury runs` as\n`a.toml`:\n\n```toml\nx = 1\n```\n\n```console\n$ one \\\ntwo  # exit code 2\nout\n$ three\n```\n\n\
+         ```yaml\n  - run: four\n```\n";
+    let page = Page::parse(text);
     let saved = Step::Save { name: "a.toml".into(), text: "x = 1\n".into() };
     let first = Typed { line: "one two".into(), code: 2, shown: "out\n".into() };
     let typed = [first, Typed::new("three"), Typed::new("four")].map(Step::Type);
     assert_eq!((&page.steps[0], &page.steps[1..]), (&saved, &typed[..]));
-    assert_eq!(page.mentions, ["perjury runs"]);
+    assert_eq!(mentions(text), ["perjury runs"]);
 }
 
 #[test]
