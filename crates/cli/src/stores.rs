@@ -25,7 +25,7 @@ pub(crate) fn there(path: &Path) -> Result<Store> {
     }
     let shown = path.display();
     Err(usage(format!(
-        "there is no store {shown}: name the directory that holds the runs with --store, or create it with `perjury run --store {shown}`"
+        "there is no directory named {shown}: use --store to name the directory that holds the runs, or create it with `perjury run --store {shown}`"
     )))
 }
 

@@ -46,7 +46,7 @@ pub struct FaultCost {
     pub holds_connection: bool,
     /// Whether the requests that it hits reach the broker only when the fault is healed.
     pub delays_requests: bool,
-    /// What it did, to complete "broker 2 was …". Without this, reports say "hit by the fault" and its name.
+    /// What it did, to complete "broker 2 was …". Without this, reports say "affected by the fault" and its name.
     pub participle: Option<&'static str>,
 }
 

@@ -208,8 +208,8 @@ impl Harm {
     fn hidden(&self) -> Option<String> {
         some(
             self.records_hidden,
-            "committed record is hidden as aborted",
-            "committed records are hidden as aborted",
+            "committed record is treated as aborted",
+            "committed records are treated as aborted",
         )
     }
 

@@ -46,7 +46,7 @@ pub fn file(account: &FileAccount) -> String {
 pub fn file_with_claims(account: &FileAccount) -> String {
     match account.claims.is_empty() {
         true => file(account),
-        false => format!("{}; it {}", file(account), words::list(&account.claims)),
+        false => format!("{}. The file {}", file(account), words::list(&account.claims)),
     }
 }
 
@@ -314,14 +314,14 @@ fn damaged(told: Told, partition: &PartitionLedger) -> Option<Place> {
     (count > 0).then(|| Place { key: partition.key.clone(), count, offsets: offsets.clone() })
 }
 
-/// A count and what qualifies it: "a poll left out records, 3 times, on orders-2".
+/// A count and what qualifies it: "a committed offset went back, 3 times, on orders-2".
 pub fn qualified(counted: &str, more: &str) -> String {
     let is_clause = counted.ends_with(" times") || counted.ends_with(", twice");
     let comma = if is_clause && more.starts_with(' ') { "," } else { "" };
     format!("{counted}{comma}{more}")
 }
 
-/// The fault and the cause of an anomaly, where they are proved: " after node 1 was killed while leader" and ": acknowledged
+/// The fault and the cause of an anomaly, where they are proved: " after node 1 was killed while leading orders-2" and ": acknowledged
 /// before replication".
 pub fn proved(report: &Report, anomaly: &str) -> Option<(String, String)> {
     let finding = report.findings.iter().find(|f| f.is_about(anomaly))?;

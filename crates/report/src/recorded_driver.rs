@@ -34,7 +34,9 @@ impl RecordedDriver {
             RecordedDriver { title: Title::Driver, is_apache_kafka: false, has_private_logs: true };
         let public = RecordedDriver { has_private_logs: false, ..other };
         match name {
-            "testbed" => RecordedDriver { title: Title::Product("the embedded cluster"), ..public },
+            "testbed" => {
+                RecordedDriver { title: Title::Product("Perjury's embedded cluster"), ..public }
+            }
             "kafka" => RecordedDriver {
                 title: Title::Product("Apache Kafka"),
                 is_apache_kafka: true,
@@ -66,7 +68,7 @@ mod tests {
     #[test]
     fn only_a_driver_of_one_product_is_renamed() {
         assert_eq!(with_product_name("kafka 4.4.0, 3 nodes"), "Apache Kafka 4.4.0, 3 nodes");
-        assert_eq!(with_product_name("testbed"), "the embedded cluster");
+        assert_eq!(with_product_name("testbed"), "Perjury's embedded cluster");
         assert_eq!(with_product_name("kafka-fork 1.0"), "kafka-fork 1.0");
     }
 }

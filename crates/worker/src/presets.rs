@@ -43,7 +43,7 @@ impl WorkerPlan {
                 set(
                     "batch.num.messages",
                     &format!(
-                        "{} or {} in pipelining producers",
+                        "{} or {} (depending on the producer)",
                         self.batch_of(0),
                         self.batch_of(2)
                     ),

@@ -17,9 +17,9 @@ const STANDINGS: Record<Standing, { word: string; kind: string }> = {
 };
 
 const REPETITIONS = {
-  showed: "It occurred again when its run was repeated alone.",
+  showed: "It occurred again when its run was repeated without the other workloads.",
   "did-not-show":
-    "It did not occur when its run was repeated alone. `perjury replay --rounds` also repeats the rounds that led up to it.",
+    "It did not occur when its run was repeated without the other workloads. `perjury replay --rounds` also repeats the rounds that led up to it.",
   "not-tried": "",
 };
 

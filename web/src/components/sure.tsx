@@ -85,7 +85,7 @@ function coverageLine({ coverage: c }: Report): string {
   const faults =
     c.faults_asked.length === 0 && c.faults_injected === 0
       ? "No faults were planned"
-      : `${integer(c.faults_witnessed)} of ${plural(c.faults_injected, "fault")} witnessed (${c.faults_asked.join(", ")}), ${plural(c.leader_kills, "leader kill")}`;
+      : `${integer(c.faults_witnessed)} of ${plural(c.faults_injected, "fault")} seen to take effect (${c.faults_asked.join(", ")}), ${plural(c.leader_kills, "leader kill")}`;
   const during =
     c.faults_injected === 0
       ? ""

@@ -42,7 +42,7 @@ it("says of an invalid run what was broken, by what, how much, and what proves i
   });
   expect(told(invalid)).toEqual([
     "Promise: broken: durability of acknowledged writes (acks=all, RF 3)",
-    "Fault: kill on broker 2 (3 of 4 faults witnessed, 2 leader kills)",
+    "Fault: kill on broker 2 (3 of 4 faults seen to take effect, 2 leader kills)",
     "Extent: 3 of 500 records lost (also 2 duplicates)",
     "Proof: 2 operations (of 900 operations in 1,810 numbered events)",
   ]);
@@ -97,7 +97,7 @@ it("says of a valid run how much it proves, and of an unknown one that it proves
   });
   expect(told(valid)).toEqual([
     "Promise: kept (acks=all)",
-    "Fault: kill (3 of 4 faults witnessed, 2 leader kills)",
+    "Fault: kill (3 of 4 faults seen to take effect, 2 leader kills)",
     "Extent: 900 operations (42 of them succeeded during faults)",
     "Confidence:  (Too few.)",
   ]);

@@ -35,8 +35,9 @@ function clauses(report: Report): { violated: string | undefined; also: string; 
   const [, ...rest] = headlineParts(report.headline);
   const violated = rest.find((c) => c.startsWith("violates "));
   const also = rest.find((c) => c.startsWith("also"));
-  // The number of witnessed faults is shown next to the fault.
-  const terms = rest.filter((c) => c !== violated && c !== also && !c.includes(" witnessed") && !isOfLedger(c));
+  // The number of witnessed faults is shown next to the fault. Stored reports may have either wording.
+  const isOfFaults = (clause: string): boolean => / (witnessed|seen to take effect)/.test(clause);
+  const terms = rest.filter((c) => c !== violated && c !== also && !isOfFaults(c) && !isOfLedger(c));
   return { violated: violated?.replace("violates ", ""), also: also ?? "", terms: terms.join(" · ") };
 }
 
@@ -90,7 +91,7 @@ function fault(report: Report): Fact {
   const note =
     c.faults_injected === 0
       ? ""
-      : `${integer(c.faults_witnessed)} of ${plural(c.faults_injected, "fault")} witnessed, ${plural(c.leader_kills, "leader kill")}`;
+      : `${integer(c.faults_witnessed)} of ${plural(c.faults_injected, "fault")} seen to take effect, ${plural(c.leader_kills, "leader kill")}`;
   return { name: "Fault", value: struck(report) ?? asked, note };
 }
 

@@ -433,12 +433,14 @@ fn confirmation(facts: &Facts<'_>) -> Option<String> {
     let point = slow.trial.point.as_ref()?;
     Some(match slow.outcome.violations(facts.app).next() {
         Some(harm) => format!(
-            "Confirmed with the real timeouts: {} {} at {point}.",
+            "Confirmed by a trial that waited for the real session and transaction timeouts: {} {} at {point}.",
             words::count(slow.outcome.count(harm)),
             harm.words().label
         ),
         None => {
-            format!("A trial of {point} that waited for the real timeouts did not show it again.")
+            format!(
+                "A trial of {point} that waited for the real session and transaction timeouts did not show it again."
+            )
         }
     })
 }

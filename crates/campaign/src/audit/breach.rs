@@ -77,8 +77,12 @@ impl Repetition {
     #[must_use]
     pub fn sentence(self) -> Option<&'static str> {
         match self {
-            Repetition::Showed => Some("It occurred again when its run was repeated alone."),
-            Repetition::DidNotShow => Some("It did not occur when its run was repeated alone."),
+            Repetition::Showed => {
+                Some("It occurred again when its run was repeated without the other workloads.")
+            }
+            Repetition::DidNotShow => {
+                Some("It did not occur when its run was repeated without the other workloads.")
+            }
             Repetition::NotTried => None,
         }
     }

@@ -439,7 +439,7 @@ fn broken_by(audit: &Audit, promise: Promise, first: &Breach) -> String {
         let of_sequences = audit.outcomes().filter(|(turn, _)| turn.tries(promise));
         let defects = of_sequences.map(|(_, one)| one.findings.len() as u64).sum();
         return format!(
-            "Sequences of raw requests showed {}.",
+            "Random sequences of requests revealed {} in the brokers' responses.",
             counted(defects, "defect", "defects")
         );
     }
@@ -449,11 +449,11 @@ fn broken_by(audit: &Audit, promise: Promise, first: &Breach) -> String {
     let all = Vec::from_iter(
         audit.outcomes().filter_map(|(_, one)| one.broken.get(&promise)?.signature.as_ref()),
     );
-    let (runs, names) = (
-        counted(all.len() as u64, "run", "runs"),
-        list(&Vec::from_iter(BTreeSet::from_iter(&all))),
-    );
-    format!("By {names}, in {runs}{}: {harm}.", if all.len() > 1 { ". In one" } else { "" })
+    let names = Vec::from_iter(BTreeSet::from_iter(&all));
+    let findings = if names.len() == 1 { "Finding" } else { "Findings" };
+    let runs = counted(all.len() as u64, "run", "runs");
+    let example = if all.len() > 1 { "Example" } else { "Damage" };
+    format!("{findings}: {}, in {runs}. {example}: {harm}.", list(&names))
 }
 
 /// Why a cluster cannot keep this promise if its producers get no ids, and what that has cost.

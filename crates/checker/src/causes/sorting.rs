@@ -335,7 +335,7 @@ fn complete_ledger(report: &Report, groups: &mut [Group]) {
     };
     complete(fates.lost, &OF_LOSS, |harm| &mut harm.records_lost);
     complete(fates.duplicated, &[names::DUPLICATE], |harm| &mut harm.records_duplicated);
-    // The ledger has the tombstone of such a key as lost, and also a record that is hidden as aborted.
+    // The ledger has the tombstone of such a key as lost, and also a record that is treated as aborted.
     for Group { harm, .. } in groups {
         harm.records_hidden = harm.records_hidden.min(harm.records_lost);
         harm.records_lost = harm.records_lost.saturating_sub(harm.called_otherwise());

@@ -133,8 +133,11 @@ pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof
     let names_record = |one: &Mismatch| matches!(case.value, Some(Scalar::Int(value)) if one.values.contains(value));
     let (at, row, mismatch) = ranked.min_by_key(|(at, _, one)| (*at, !names_record(one)))?;
     let cause = &CAUSES[at];
-    let why =
-        format!("In {}, {}.", mismatch.key, cause.brief.replacen(THE_CLIENT, &mismatch.library, 1));
+    let why = format!(
+        "On partition {}, {}.",
+        mismatch.key,
+        cause.brief.replacen(THE_CLIENT, &mismatch.library, 1)
+    );
     let mut chain = if mismatch.difference == Difference::Withheld {
         Vec::new()
     } else {

@@ -264,7 +264,9 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
         said.push("Consumers receive the deleted values again. The missing tombstones count as lost records.".into());
     }
     if harm.records_hidden > 0 {
-        said.push("Hidden records count as lost, because consumers skip them.".into());
+        said.push(
+            "Consumers skip records that are treated as aborted, so these count as lost.".into(),
+        );
     }
     if is_intact {
         said.push(match (undetermined, acknowledged) {
@@ -280,8 +282,8 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
         ));
     }
     if undetermined > 0 {
-        let open = words::counted(undetermined, "record", "records");
-        said.push(format!("The reads do not show what became of {open}."));
+        let open = words::counted(undetermined, "record was", "records were");
+        said.push(format!("Perjury could not determine whether {open} kept or lost."));
     }
     if present > 0 && lost + duplicated == 0 && report.coverage.final_read == names::READ_ABSENT {
         said.push(

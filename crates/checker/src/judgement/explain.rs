@@ -149,7 +149,7 @@ impl SummaryWriter<'_> {
         let coverage = &report.coverage;
         if coverage.faults_injected > 0 {
             parts.push(format!(
-                "{} of {} witnessed, {}",
+                "{} of {} seen to take effect, {}",
                 coverage.faults_witnessed,
                 words::counted(coverage.faults_injected, "fault", "faults"),
                 words::counted(coverage.leader_kills, "leader kill", "leader kills")

@@ -134,7 +134,7 @@ impl SummaryWriter<'_> {
             kinds.sort_unstable();
             kinds.dedup();
             text.push_str(&format!(
-                "; {} injected ({}), {} witnessed, {} a leader",
+                "; {} injected ({}), {} seen to take effect, {} a leader",
                 words::counted(coverage.faults_injected, "fault was", "faults were"),
                 words::list(&kinds),
                 words::counted_or_none(coverage.faults_witnessed, "was", "were"),

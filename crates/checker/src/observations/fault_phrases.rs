@@ -28,7 +28,7 @@ impl FaultPhrases for Fault {
             }
             other => match self.cost().and_then(|cost| cost.participle) {
                 Some(participle) => participle.to_owned(),
-                None => format!("hit by the fault {other}"),
+                None => format!("affected by the fault \"{other}\""),
             },
         }
     }
@@ -44,7 +44,7 @@ impl FaultPhrases for Fault {
             (Some("leader"), Some(key)) if self.hit_leader => format!(" while leading {key}"),
             // It may lead others, but that is not what it was hit for.
             (Some("follower"), _) => String::new(),
-            _ if self.hit_leader && self.nodes.len() == 1 => " while leader".to_owned(),
+            _ if self.hit_leader && self.nodes.len() == 1 => " while it was a leader".to_owned(),
             _ => String::new(),
         };
         format!("{who} {}{role}", self.done())

@@ -162,17 +162,20 @@ fn report_to(report: &Report) -> Option<Entry> {
 
 /// Where to read about the violations after the worst one, since a summary has room for only one remedy.
 fn further_remedies(report: &Report) -> Option<Entry> {
-    let further = report.findings.iter().take(FINDINGS_MAX).skip(1);
+    let shown = report.findings.iter().take(FINDINGS_MAX);
+    let further = Vec::from_iter(shown.skip(1).filter(|one| one.judgement == Judgement::Violation));
     let causes = further
-        .filter(|one| one.judgement == Judgement::Violation)
+        .iter()
         .filter_map(|one| one.cause.as_deref())
         .filter(|cause| crate::causes::remedy(cause).is_some());
     let commands = Vec::from_iter(causes.map(|cause| format!("`perjury explain {cause}`")));
-    let text = format!("For more remedies, run {}.", commands.join(" and "));
+    let others = if further.len() == 1 { "violation" } else { "violations" };
+    let text = format!("For the other {others}, run {}.", commands.join(" and "));
     (!commands.is_empty()).then(|| Entry::new("Also", PLAIN).with(&text, PLAIN))
 }
 
-/// Whether the cause of the worst violation is proved. That cause matters more than an outage or a note.
+/// Whether the cause of the worst violation is proved. That cause matters more than an outage, a note, or who is at fault
+/// for another violation.
 fn has_cause(report: &Report) -> bool {
     let first = report.findings.first();
     first.is_some_and(|one| one.judgement == Judgement::Violation && one.cause.is_some())
@@ -253,7 +256,11 @@ fn deciding_option(report: &Report) -> Option<String> {
 fn at_fault((.., finding): &Told<'_>, report: &Report) -> Option<Entry> {
     let text = AtFault::of(report, (*finding)?)?.to_string();
     let entry = Entry::new("At fault", PLAIN).with(&text, PLAIN);
-    Some(if leads_with_cause(report, *finding) { entry.first() } else { entry })
+    Some(if leads_with_cause(report, *finding) {
+        entry.first()
+    } else {
+        entry.optional_if(has_cause(report))
+    })
 }
 
 fn leads_with_cause(report: &Report, finding: Option<&Finding>) -> bool {

@@ -35,9 +35,12 @@ fn a_path_or_a_run_that_is_not_there_says_what_to_give_and_is_not_made() {
         ),
         (&["verify", "nope.zip"], &["perjury evidence made"]),
         (&["replay", "a/b"], &["NAME/TIME of a run"]),
-        (&["reindex", "--store", "stroe"], &["there is no store stroe", "--store"]),
-        (&["prune", "--keep-days", "3", "--store", "stroe"], &["there is no store stroe"]),
-        (&["campaign", "--store", "stroe", "list"], &["there is no store stroe"]),
+        (&["reindex", "--store", "stroe"], &["there is no directory named stroe", "--store"]),
+        (
+            &["prune", "--keep-days", "3", "--store", "stroe"],
+            &["there is no directory named stroe"],
+        ),
+        (&["campaign", "--store", "stroe", "list"], &["there is no directory named stroe"]),
         (&["campaign", "--store", "empty", "show", "x"], &["`perjury campaign list`"]),
         (&["doctor", "--compare", "a", "b"], &["cannot compare a", "two run directories"]),
         (

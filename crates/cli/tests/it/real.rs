@@ -74,7 +74,8 @@ fn a_power_loss_of_all_brokers_takes_nothing_from_a_cluster_that_syncs() {
         kept(21, 15, &with(&POWER_LOSS), |_, ran| {
             assert!(ran.report["coverage"]["faults_witnessed"].as_u64() >= Some(1));
             assert_eq!(ran.report["ledger"]["lost"], 0);
-            let tested = format!("tested: the embedded cluster {}", env!("CARGO_PKG_VERSION"));
+            let tested =
+                format!("tested: Perjury's embedded cluster {}", env!("CARGO_PKG_VERSION"));
             assert!(ran.report["headline"].as_str().unwrap().ends_with(&tested));
         });
     }

@@ -48,7 +48,7 @@ pub const CORRUPT_RECORD: Entry = Entry {
     name: "corrupt-record",
     counted: (
         "a consumer received a corrupt record",
-        "a consumer received a corrupt record, {n} times",
+        "consumers received corrupt records {n} times",
     ),
     title: "a record differs from what was sent",
     origin: Origin::Perjury,

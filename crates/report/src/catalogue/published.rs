@@ -76,7 +76,7 @@ const MISSED_TOMBSTONE: Published = Published {
     client: None,
     is_fixed: false,
     scope: Scope::Brokers(UNFIXED),
-    remedy: "Keep delete.retention.ms, one day by default, above the longest absence of a broker, or empty that broker's log directories before it rejoins.",
+    remedy: "Set delete.retention.ms (default: one day) higher than the longest time that a broker may be offline, or empty that broker's log directories before it rejoins.",
 };
 
 pub(super) const LARGEST_TIMESTAMP_MISPLACED: Published = Published {

@@ -42,7 +42,7 @@ static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
         (r" \(event (#)\)", excusing_event),
         (r"\b(?:(\d+) min )?(#(?:\.\d+)?) (µs|ms|s)\b", duration),
         (
-            r"(?i)\b(?:(all)(?: (#))? (?:broker|node)s|(?:broker|node)s? (~)) (?:was|were) (killed|paused|restarted|cut off|hit by the fault @)(?: while (?:leading (@)|(leader)))?",
+            r#"(?i)\b(?:(all)(?: (#))? (?:broker|node)s|(?:broker|node)s? (~)) (?:was|were) (killed|paused|restarted|cut off|affected by the fault "[\w-]+")(?: while (?:leading (@)|it was a (leader)))?"#,
             fault,
         ),
         (
@@ -297,7 +297,7 @@ fn fault(reader: &Reader<'_>, found: &Captures<'_>, scope: Scope<'_>) -> Option<
         "paused" => &["pause"],
         "restarted" => &["restart", "kill"],
         "cut off" => &["partition", "isolate"],
-        other => &[other.trim_start_matches("hit by the fault ").trim_end_matches(':')],
+        other => &[other.trim_start_matches("affected by the fault ").trim_matches('"')],
     };
     let faults = reader.facts.faults.iter().filter(|(kind, hit)| {
         kinds.iter().any(|word| kind.contains(word))
