@@ -214,7 +214,7 @@ impl<'r> Defect<'r> {
             self.mismatch.anomaly,
             &self.signature(),
             sentence,
-            "it sent these responses to raw requests",
+            "Perjury talked to it directly, without a client library",
             self.published,
         );
         example.ops = self.exchanges.iter().map(|one| one.rows[1] as u64).collect();

@@ -35,8 +35,8 @@ function clauses(report: Report): { violated: string | undefined; also: string; 
   const [, ...rest] = headlineParts(report.headline);
   const violated = rest.find((c) => c.startsWith("violates "));
   const also = rest.find((c) => c.startsWith("also"));
-  // The number of witnessed faults is shown next to the fault. Stored reports may have either wording.
-  const isOfFaults = (clause: string): boolean => / (witnessed|seen to take effect)/.test(clause);
+  // The number of witnessed faults is shown next to the fault. Older reports say "witnessed".
+  const isOfFaults = (clause: string): boolean => /^\d[\d,]* of .*(witnessed|took effect|take effect)/.test(clause);
   const terms = rest.filter((c) => c !== violated && c !== also && !isOfFaults(c) && !isOfLedger(c));
   return { violated: violated?.replace("violates ", ""), also: also ?? "", terms: terms.join(" · ") };
 }

@@ -420,9 +420,13 @@ fn waiting(facts: &Facts<'_>) -> Option<String> {
     });
     let in_vain = match waits.max()? {
         (seconds, Some(_)) => {
-            format!("The missing output did not appear after {seconds} s or after another restart")
+            format!(
+                "In the failed trials, output was still missing after {seconds} s and after another restart"
+            )
         }
-        (seconds, None) => format!("The missing output did not appear after {seconds} s"),
+        (seconds, None) => {
+            format!("In the failed trials, output was still missing after {seconds} s")
+        }
     };
     Some(format!("{in_vain}. If the application needs longer, raise --patience."))
 }
@@ -433,13 +437,13 @@ fn confirmation(facts: &Facts<'_>) -> Option<String> {
     let point = slow.trial.point.as_ref()?;
     Some(match slow.outcome.violations(facts.app).next() {
         Some(harm) => format!(
-            "Confirmed by a trial that waited for the real session and transaction timeouts: {} {} at {point}.",
+            "The damage also occurred when Perjury waited for the session and transaction timeouts: {} {} at {point}.",
             words::count(slow.outcome.count(harm)),
             harm.words().label
         ),
         None => {
             format!(
-                "A trial of {point} that waited for the real session and transaction timeouts did not show it again."
+                "A trial of {point} that waited for the session and transaction timeouts did not show it again."
             )
         }
     })

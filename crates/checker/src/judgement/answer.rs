@@ -265,7 +265,7 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
     }
     if harm.records_hidden > 0 {
         said.push(
-            "Consumers skip records that are treated as aborted, so these count as lost.".into(),
+            "Committed records that are treated as aborted count as lost, because consumers skip them.".into(),
         );
     }
     if is_intact {

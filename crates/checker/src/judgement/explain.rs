@@ -148,8 +148,11 @@ impl SummaryWriter<'_> {
         parts.extend(damage);
         let coverage = &report.coverage;
         if coverage.faults_injected > 0 {
+            // The other faults may have taken effect too, without Perjury seeing it.
+            let are_all_witnessed = coverage.faults_witnessed == coverage.faults_injected;
+            let effect = if are_all_witnessed { "took effect" } else { "seen to take effect" };
             parts.push(format!(
-                "{} of {} seen to take effect, {}",
+                "{} of {} {effect} ({})",
                 coverage.faults_witnessed,
                 words::counted(coverage.faults_injected, "fault", "faults"),
                 words::counted(coverage.leader_kills, "leader kill", "leader kills")

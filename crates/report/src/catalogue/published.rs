@@ -65,7 +65,7 @@ const LATE_REQUEST: Published = Published {
     client: None,
     is_fixed: false,
     scope: Scope::OldTransactions,
-    remedy: "The fix (KIP-890) needs Kafka 4.0 and a client that supports it, such as the Java client 4.0. librdkafka does not support KIP-890.",
+    remedy: "The fix needs Kafka 4.0 or newer and a client that supports KIP-890, such as the Java client 4.0. librdkafka does not support KIP-890.",
 };
 
 const MISSED_TOMBSTONE: Published = Published {

@@ -49,7 +49,7 @@ const ALL: [SequenceBug; 8] = [
         bug: Published {
             cause: "largest-timestamp-deleted",
             link: "https://github.com/twmb/franz-go/pull/1433",
-            remedy: "After DeleteRecords, ignore an offset below the log start offset.",
+            remedy: "As a workaround, ignore any offset below the log start offset.",
             ..UNFIXED_IN_BROKERS
         },
         problems: &[LARGEST],

@@ -48,7 +48,7 @@ pub(super) fn tell(trace: &Trace, request: &Request, is_overtaken: bool) -> Vec<
                     Step::Acknowledged,
                     *sent,
                     format!("{name}, delayed"),
-                    format!("{sending}. The proxy delayed it{held}."),
+                    format!("{sending}. Perjury's proxy delayed it{held}."),
                 )
             },
             Told {

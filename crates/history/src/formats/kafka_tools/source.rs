@@ -225,7 +225,7 @@ impl Source {
             (None, Printer::Complaint) => "may lack records that were received",
             _ if self.is_alone(by) => "lists every record that a lone consumer received",
             _ if self.is_application(by) => "may lack records that were received",
-            _ => "lists every record that was received",
+            _ => "lists every received record",
         }
     }
 }
