@@ -107,7 +107,7 @@ pub fn configuration(config: &Configuration) -> String {
         parts.push(format!("retention.ms={ms}"));
     }
     if parts.is_empty() {
-        return "Kafka's defaults assumed".into();
+        return "assuming Kafka's default settings".into();
     }
     parts.join(", ")
 }

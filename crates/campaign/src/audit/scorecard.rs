@@ -275,7 +275,7 @@ fn answer(rows: &[Row], is_over: bool) -> String {
     let leads = [
         ("Broken", Standing::Broken),
         ("Kept", Standing::Kept),
-        ("Not promised as configured", Standing::NotPromised),
+        ("Not promised by these settings", Standing::NotPromised),
         ("Not supported", Standing::NotSupported),
         (if is_over { "Not tested" } else { "Not tested yet" }, Standing::NotTested),
     ];

@@ -96,7 +96,7 @@ fn example(ctx: &Context<'_>, case: Lost, bound: Option<(u32, Slot)>) -> Example
         let (reached, poll) = (key.offset_at(index), ctx.op(read));
         let past = if offset == Some(reached) { "" } else { "past it, " };
         text.push_str(&format!(
-            ". A consumer read {past}up to offset {reached} ({poll}), and nobody ever received the record"
+            ". Nobody ever received the record, although a consumer read {past}up to offset {reached} ({poll})"
         ));
         ops.push(read);
     }
@@ -105,10 +105,11 @@ fn example(ctx: &Context<'_>, case: Lost, bound: Option<(u32, Slot)>) -> Example
         let (value, at) = (ctx.quoted(key, other), offset.unwrap_or_default());
         match key.first_read(other) {
             Some(read) => {
-                text.push_str(&format!(": {} found value {value} at offset {at}", ctx.op(read)));
+                let poll = ctx.op(read);
+                text.push_str(&format!(". Instead, {poll} found value {value} at offset {at}"));
                 ops.push(read);
             }
-            None => text.push_str(&format!(": value {value} was written at offset {at} as well")),
+            None => text.push_str(&format!(". Value {value} was written at offset {at} as well")),
         }
     }
     text.push('.');

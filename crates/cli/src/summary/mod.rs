@@ -105,8 +105,9 @@ fn files(report: &Report) -> Option<Entry> {
     let mut all: Vec<_> = report.files.iter().collect();
     all.sort_by_key(|file| file.lines_used > 0);
     let told = if all.len() <= 3 { phrases::file_with_claims } else { phrases::file };
-    let entry =
-        all.iter().fold(Entry::new("Files", PLAIN), |entry, file| entry.with(&told(file), PLAIN));
+    let entry = all.iter().fold(Entry::new("Files", PLAIN), |entry, file| {
+        entry.with(&format!("{}.", told(file)), PLAIN)
+    });
     (!all.is_empty()).then(|| entry.first())
 }
 
@@ -239,7 +240,8 @@ fn findings(report: &Report) -> Vec<Entry> {
     }
     if !minor.is_empty() {
         let names = minor.iter().map(|(name, anomaly, _)| (*name, *anomaly));
-        also = also.with(&format!("Not violations here: {}", listed(names, report)), PLAIN);
+        also = also
+            .with(&format!("Anomalies that are not violations: {}", listed(names, report)), PLAIN);
     }
     let also = also.optional_if(rest.is_empty() && has_cause(report));
     entries.extend((rest.len() + minor.len() > 0).then_some(also));

@@ -81,7 +81,7 @@ fn a_finding_is_told_once_with_its_consequences_and_what_is_harmless_not_at_all(
         "           Cause: It was not replicated.",
         "           Consequences: a consumer skipped records between two polls, 1,234",
         "           times (poll-skip)",
-        "Also       Not violations here: duplicate (1,234 cases)",
+        "Also       Anomalies that are not violations: duplicate (1,234 cases)",
     ];
     assert_eq!(told, expected);
 }

@@ -78,7 +78,7 @@ pub const POLL_SKIP: Entry = Entry {
 
 pub const INT_POLL_SKIP: Entry = Entry {
     name: "int-poll-skip",
-    counted: ("a poll left out records", "polls left out records {n} times"),
+    counted: ("a poll omitted records", "polls omitted records {n} times"),
     title: "records skipped within one poll",
     origin: Origin::Jepsen,
     clause: Clause::PositionWithinPoll,
