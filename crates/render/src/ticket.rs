@@ -193,7 +193,7 @@ fn needed_fix(report: &Report, finding: &Finding) -> Option<String> {
     let party = AtFault::of(report, finding)?.party?;
     matches!(party, Party::Broker | Party::Client).then(|| {
         format!(
-            "The {} needs a fix. To test one, repeat the run as described below.",
+            "The {} needs a fix. To test a fix, repeat the run as described below.",
             party.as_str()
         )
     })

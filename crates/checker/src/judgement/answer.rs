@@ -264,9 +264,7 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
         said.push("Consumers receive the deleted values again. The missing tombstones count as lost records.".into());
     }
     if harm.records_hidden > 0 {
-        said.push(
-            "Committed records that are treated as aborted count as lost, because consumers skip them.".into(),
-        );
+        said.push("Records treated as aborted count as lost, because consumers skip them.".into());
     }
     if is_intact {
         said.push(match (undetermined, acknowledged) {

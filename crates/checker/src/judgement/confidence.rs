@@ -138,7 +138,7 @@ pub(crate) fn state(fates: &Fates, leader_kills: u64, clusters: &[Cluster]) -> O
             "No loss, but no leader was killed, so this says nothing about failovers".into()
         }
         None => format!(
-            "No loss in {kills}. That is too few to rule out a rare bug: it takes 300 kills without loss to show that fewer than 1 % lose data"
+            "No loss in {kills}. That is too few to rule out a rare bug: it takes 300 kills without loss to show that fewer than 1 % of kills lose data"
         ),
     };
     Some(confidence)
@@ -181,7 +181,7 @@ mod tests {
         let stated = |fates, kills| state(&fates, kills, &[]).map(|c| (c.per_kill, c.statement));
         let enough = "No loss in 60 leader kills. At 95 % confidence, at most 5.0 % of leader kills lose a record";
         assert_eq!(stated(fates(24_113, 0, 0), 60), Some((Some(0.05), enough.into())));
-        let few = "No loss in 5 leader kills. That is too few to rule out a rare bug: it takes 300 kills without loss to show that fewer than 1 % lose data";
+        let few = "No loss in 5 leader kills. That is too few to rule out a rare bug: it takes 300 kills without loss to show that fewer than 1 % of kills lose data";
         assert_eq!(stated(fates(24_113, 0, 0), 5), Some((Some(0.6), few.into())));
         let unbroken = state(&fates(300, 0, 0), 0, &[]).unwrap();
         assert_eq!((unbroken.per_write, unbroken.per_kill), (Some(0.01), None));

@@ -18,6 +18,8 @@ pub(super) struct Entry {
     label: &'static str,
     style: Style,
     first_rows: usize,
+    /// Whether its first rows are dealt before the first rows of other entries.
+    is_whole: bool,
     is_optional: bool,
     /// The text before it was wrapped, if it is a headline.
     headline: Option<String>,
@@ -27,13 +29,21 @@ pub(super) struct Entry {
 impl Entry {
     /// An entry without text. Without a label it has the whole width.
     pub(super) fn new(label: &'static str, style: Style) -> Entry {
-        Entry { label, style, first_rows: 0, is_optional: false, headline: None, rows: Vec::new() }
+        Entry {
+            label,
+            style,
+            first_rows: 0,
+            is_whole: false,
+            is_optional: false,
+            headline: None,
+            rows: Vec::new(),
+        }
     }
 
     /// The first entry of a summary. If rows are short it loses parts in its middle, because its end names the tested system.
     pub(super) fn headline(text: &str, style: Style) -> Entry {
         let entry = Entry::new("", Style::new()).with(text, style).first();
-        Entry { headline: Some(text.to_owned()), ..entry }
+        Entry { headline: Some(text.to_owned()), is_whole: true, ..entry }
     }
 
     /// Adds a text that begins in a row of its own.
@@ -49,12 +59,12 @@ impl Entry {
 
     /// Gives it the first claim on enough rows for a few sentences.
     pub(super) fn whole(self) -> Entry {
-        Entry { first_rows: WHOLE_ROWS, ..self }
+        Entry { first_rows: WHOLE_ROWS, is_whole: true, ..self }
     }
 
     /// Gives the texts that it has so far the first claim on rows, and not the texts that follow.
     pub(super) fn whole_so_far(self) -> Entry {
-        Entry { first_rows: self.rows.len().min(WHOLE_ROWS), ..self }
+        Entry { first_rows: self.rows.len().min(WHOLE_ROWS), is_whole: true, ..self }
     }
 
     /// Leaves it out if the entries with a first claim would otherwise be cut.
@@ -128,7 +138,8 @@ pub(super) fn fit(mut entries: Vec<Entry>, rows: usize) -> Vec<Vec<String>> {
     // Every further row of every entry, by the round in which it is dealt.
     let mut claims: Vec<(usize, usize)> = Vec::new();
     for (at, entry) in entries.iter().enumerate() {
-        let round = |row: usize| if row < entry.first_rows { 0 } else { row };
+        let first_round = usize::from(!entry.is_whole);
+        let round = |row: usize| if row < entry.first_rows { first_round } else { row + 1 };
         claims.extend((1..entry.rows.len().min(rows)).map(|row| (round(row), at)));
     }
     claims.sort_unstable();

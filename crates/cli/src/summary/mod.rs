@@ -170,13 +170,12 @@ fn further_remedies(report: &Report) -> Option<Entry> {
         .filter_map(|one| one.cause.as_deref())
         .filter(|cause| crate::causes::remedy(cause).is_some());
     let commands = Vec::from_iter(causes.map(|cause| format!("`perjury explain {cause}`")));
-    let others = if further.len() == 1 { "violation" } else { "violations" };
-    let text = format!("For the other {others}, run {}.", commands.join(" and "));
+    let others = if further.len() == 1 { "second violation" } else { "further violations" };
+    let text = format!("For the {others}, run {}.", commands.join(" and "));
     (!commands.is_empty()).then(|| Entry::new("Also", PLAIN).with(&text, PLAIN))
 }
 
-/// Whether the cause of the worst violation is proved. That cause matters more than an outage, a note, or who is at fault
-/// for another violation.
+/// Whether the cause of the worst violation is proved. That cause matters more than an outage or a note.
 fn has_cause(report: &Report) -> bool {
     let first = report.findings.first();
     first.is_some_and(|one| one.judgement == Judgement::Violation && one.cause.is_some())
@@ -258,11 +257,7 @@ fn deciding_option(report: &Report) -> Option<String> {
 fn at_fault((.., finding): &Told<'_>, report: &Report) -> Option<Entry> {
     let text = AtFault::of(report, (*finding)?)?.to_string();
     let entry = Entry::new("At fault", PLAIN).with(&text, PLAIN);
-    Some(if leads_with_cause(report, *finding) {
-        entry.first()
-    } else {
-        entry.optional_if(has_cause(report))
-    })
+    Some(if leads_with_cause(report, *finding) { entry.first() } else { entry })
 }
 
 fn leads_with_cause(report: &Report, finding: Option<&Finding>) -> bool {

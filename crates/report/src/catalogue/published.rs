@@ -135,7 +135,7 @@ pub const PUBLISHED: [Published; 12] = [
         client: None,
         is_fixed: true,
         scope: Scope::Brokers([4, 1, 0]),
-        remedy: "KIP-966 fixes it, by default in new clusters from Kafka 4.1 on.",
+        remedy: "KIP-966 fixes it. From Kafka 4.1 on, new clusters have this fix enabled by default.",
     },
     LARGEST_TIMESTAMP_MISPLACED,
     Published {

@@ -44,7 +44,8 @@ pub(super) const FIELDS: [Field; 7] = [
 ];
 
 /// The words by which a count of records is one of the ledger, and the fields that it may be then.
-const FATES: [(&str, &[&str]); 5] = [
+const FATES: [(&str, &[&str]); 6] = [
+    ("kept or lost", &["undetermined"]),
     ("lost", &["lost"]),
     ("duplicated", &["duplicated"]),
     ("more than once", &["duplicated"]),
@@ -115,7 +116,7 @@ pub(super) fn all(report: &Report, facts: &Facts) -> Vec<Counted> {
         ("polled", report.counts.polled_records),
         ("fault", coverage.faults_injected),
         ("fault", coverage.faults_witnessed),
-        ("witnessed", coverage.faults_witnessed),
+        ("seen to take effect", coverage.faults_witnessed),
         ("leader", coverage.leader_kills),
         ("reason", report.reasons.len().saturating_sub(1) as u64),
     ];

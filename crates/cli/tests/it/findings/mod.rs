@@ -169,7 +169,8 @@ fn a_finding_whose_party_is_undecided_shows_the_remedy_of_its_cause() {
 fn a_second_violation_leaves_room_for_the_whole_cause_of_the_first() {
     let (_, screen) = Recording::named("late-offset-commit").command("check h.jsonl", "");
     assert!(screen.contains("applied it to the producer's next transaction."), "{screen}");
-    assert!(screen.contains("For the other violation, run `perjury explain"), "{screen}");
+    assert_eq!(screen.matches("At fault").count(), 2, "{screen}");
+    assert!(screen.contains("For the second violation, run `perjury explain"), "{screen}");
 }
 
 #[test]
