@@ -170,7 +170,7 @@ pub fn suspicions(app: &Application, rehearsal: &Trial, expected: &Expected) -> 
         && app.promises(Promise::AtLeastOnce)
     {
         all.push(format!(
-            "the application committed offsets too early. At one commit, the broker had acknowledged {acknowledged} of the {vouched} output records that this commit covered"
+            "the application committed offsets too early. One commit covered {vouched} output records, but {acknowledged} of them had been acknowledged"
         ));
     }
     if wire.commits().next().is_none() && !app.inputs.is_empty() {
