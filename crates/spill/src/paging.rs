@@ -92,6 +92,10 @@ pub(crate) fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
     if SPILL.set(space).is_err() {
         return Ok(());
     }
+    // Otherwise the allocator's spare memory would decide whether a short check notices a full disk.
+    if let Some(space) = SPILL.get() {
+        space.claim(STEP);
+    }
     take_over()?;
     watch().map_err(|error| SpillError::Unwatched(error.into()))
 }
