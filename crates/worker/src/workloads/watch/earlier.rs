@@ -91,9 +91,14 @@ impl Earlier {
         self.sends.retain(|(key, is_apart), sends| {
             let start = starts.get(key).copied().filter(|_| *is_apart).unwrap_or(0);
             let acknowledged = (0..sends.len()).rev().filter(|at| sends[*at].offset >= Some(start));
-            let Some(first) = acknowledged.take(most).last() else { return false };
+            let mut first = acknowledged.take(most).last().unwrap_or(sends.len());
+            // A transaction of unknown outcome may have committed among the kept records, where the next run will read it.
+            if *is_apart && starts.contains_key(key) {
+                first -= sends[..first].iter().rev().take_while(|one| one.offset.is_none()).count();
+            }
             sends.drain(..first);
-            starts.extend(sends[0].offset.map(|offset| (key.clone(), offset)));
+            let Some(oldest) = sends.first() else { return false };
+            starts.extend(oldest.offset.map(|offset| (key.clone(), offset)));
             true
         });
     }
@@ -142,8 +147,10 @@ impl Earlier {
         for ((key, is_apart), sends) in self.sends.iter().rev() {
             let asked = invocation(F::Send, Payload::None).with(TIMESTAMP, sends[0].since_ms);
             let asked = if *is_apart { asked.with("of_transactions", true) } else { asked };
+            // An operation that is ok without any offset would count as acknowledged as a whole.
+            let is_acknowledged = sends.iter().any(|one| one.offset.is_some());
             let done = asked
-                .ended(Kind::Ok)
+                .ended(if is_acknowledged { Kind::Ok } else { Kind::Info })
                 .encode_sends(key, sends.iter().map(|one| (one.value, one.offset.map(Some))))?;
             shared
                 .recorder
@@ -189,5 +196,31 @@ impl Earlier {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Earlier, Sent};
+
+    /// The offsets of the records of transactions that are kept beside plain records at the offsets 10 and 11.
+    fn kept(of_transactions: &[Option<i64>]) -> Option<Vec<Option<i64>>> {
+        let sends = |offsets: &[Option<i64>]| {
+            Vec::from_iter(offsets.iter().map(|&offset| Sent { value: 0, offset, since_ms: 0 }))
+        };
+        let key = |is_apart| ("t-0".to_owned(), is_apart);
+        let mut earlier = Earlier::default();
+        earlier.sends.insert(key(false), sends(&[Some(2), Some(10), Some(11)]));
+        earlier.sends.insert(key(true), sends(of_transactions));
+        earlier.keep_last(2);
+        earlier.sends.get(&key(true)).map(|all| all.iter().map(|one| one.offset).collect())
+    }
+
+    #[test]
+    fn a_transaction_of_unknown_outcome_is_kept_while_it_may_lie_among_the_kept_records() {
+        assert_eq!(kept(&[None]), Some(vec![None]));
+        assert_eq!(kept(&[None, Some(3), None]), Some(vec![None]));
+        assert_eq!(kept(&[Some(3), None, Some(12)]), Some(vec![None, Some(12)]));
+        assert_eq!(kept(&[None, Some(3)]), None);
     }
 }
