@@ -123,7 +123,7 @@ fn the_proof_of_a_late_end_has_the_order_of_its_segment() {
         stored.iter().position(|one| *one == batch).unwrap_or_else(|| panic!("{batch:?}: {text}"))
     }));
     assert!(places.len() >= 2 && places.is_sorted(), "{places:?}: {text}");
-    let story = ["proxy delayed it", "retried EndTxn", "The delayed EndTxn", "marker of"]
+    let story = ["Perjury's proxy delayed it", "retried EndTxn", "The delayed EndTxn", "marker of"]
         .map(|words| steps.iter().rposition(|step| step.contains(words)));
     assert!(story[0].is_some() && story.is_sorted(), "{text}");
     for part in [
