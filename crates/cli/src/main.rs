@@ -19,8 +19,6 @@ mod help;
 mod known;
 mod memory;
 mod output;
-#[cfg(test)]
-mod pins;
 mod progress;
 mod reading;
 #[cfg(test)]

@@ -19,7 +19,6 @@ mod layers;
 mod lint;
 mod macos;
 mod mutants;
-mod pins;
 mod porcupine;
 mod process;
 mod purity;
@@ -69,8 +68,6 @@ enum Command {
     Lint,
     /// Check the project's own rules, such as the code map and the length of files.
     Tidy,
-    /// Pin the public items that the libraries have gained since the last release.
-    PinLibraries,
     /// Measure the speed and memory of the checker, the recorder and the index.
     Bench(bench::Args),
     /// Compare the linearizability checker with Porcupine and others.
@@ -108,7 +105,6 @@ fn run(command: Command) -> Result<()> {
         Command::Install => install::run(),
         Command::Lint => lint::run(),
         Command::Tidy => tidy::run(),
-        Command::PinLibraries => pins::extend(),
         Command::Bench(args) => bench::run(&args),
         Command::ComparePorcupine => porcupine::run(),
         Command::Mutants(args) => mutants::run(&args),

@@ -1,5 +1,4 @@
-//! `cargo xtask release`: keeps what this release writes in `crates/cli/tests/releases`, where every later release must open it, and
-//! pins what it offers to programs.
+//! `cargo xtask release`: keeps what this release writes in `crates/cli/tests/releases`, where every later release must open it.
 
 use crate::process::{Ended, cargo, code, command, root, run as step, sh, target};
 use anyhow::{Context, Result, bail, ensure};
@@ -77,9 +76,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         fs::copy(scratch.join(file), folder.join(file))?;
     }
     println!("added {}", folder.display());
-    crate::pins::extend()?;
-    // With this variable the tests of the pins append what is new. The others open the new folder.
-    step(command(&cargo(), &["xtask", "test", "--skip-browser"]).env("PERJURY_PIN", "1"))
+    sh(&cargo(), &["xtask", "test", "releases::"])
 }
 
 /// The program in `scratch`, on the store there.

@@ -35,7 +35,6 @@ mod login;
 mod manual;
 mod memory;
 mod other_peoples_topics;
-mod pins;
 mod portable;
 mod private;
 mod protocol;

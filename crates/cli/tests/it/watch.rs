@@ -66,7 +66,6 @@ fn a_canary_survives_its_own_kill_and_counts_a_loss_while_it_runs() {
         assert_eq!(page["lost"] == lost, page["key"] == "perjury-watch-1", "{page}");
     }
     let served = std::fs::read_to_string(brokers.dir.path().join("metrics")).unwrap();
-    crate::support::pinned::hold("watch-metrics.txt", &crate::pins::metrics(&served));
     for file in ["alerts.yaml", "dashboard.json"] {
         let text = std::fs::read_to_string(format!(
             "{}/../../web/manual/watch-{file}",

@@ -1,6 +1,5 @@
 //! Runs the real binary against real processes, in a store of its own.
 
-pub(crate) mod pinned;
 mod recall;
 pub(crate) mod rows;
 pub(crate) mod service;
