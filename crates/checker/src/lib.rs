@@ -95,7 +95,7 @@ pub use check::{check, check_within, damaged_records};
 #[expect(deprecated, reason = "the paths of earlier releases")]
 pub use deprecated::shards::{Exchange, ExchangeError, check_shard};
 #[expect(deprecated, reason = "the paths of earlier releases")]
-pub use deprecated::{elle, linear, linearizable, render, slices};
+pub use deprecated::{elle, linear, linearizable, slices};
 pub use explain::{exercised, explain};
 pub use facts::dependencies::{KafkaOptions, find_kafka};
 pub use judged::CheckArguments;

@@ -164,7 +164,7 @@ const PAGES: &[Page] = &[
         examples: &[
             ("evidence", "the latest run, as a zip"),
             ("evidence audit", "the worst finding of an audit"),
-            ("evidence NAME --redact values,hosts", "with pseudonyms"),
+            ("evidence NAME --include-private", "without pseudonyms"),
         ],
         common: &[],
     },

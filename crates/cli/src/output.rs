@@ -6,10 +6,12 @@ use anstream::adapter::strip_str;
 use anstream::{AutoStream, ColorChoice};
 use anyhow::{Context, Result};
 use perjury_checker::Report;
+use perjury_evidence::{export_checked_again, public_id};
 use perjury_history::jsonl::{self, ReadOptions};
 use perjury_history::{Header, History};
+use perjury_privacy::{Audience, Filter, Redaction};
 use perjury_render::{self as render, Export};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::fs::{File, OpenOptions};
 use std::io::{BufReader, Write};
 use std::path::Path;
@@ -33,17 +35,40 @@ pub(crate) enum Output {
     Github,
 }
 
-/// Prints a report to stdout. The header of its history is read from the path unless it is given. The summary ends on the
-/// commands in `next`.
+impl Output {
+    /// Whether it is made to be passed on, and so passes the filter.
+    pub(crate) fn is_export(self) -> bool {
+        !matches!(self, Output::Text | Output::Json)
+    }
+}
+
+/// What is known of the history of a report, for the forms that are passed on.
+#[derive(Clone, Copy)]
+pub(crate) struct About<'a> {
+    pub(crate) path: &'a Path,
+    /// It is read from the path unless it is given.
+    pub(crate) header: Option<&'a Header>,
+    /// The rows if they are at hand, and the check that made the report.
+    pub(crate) rows: Option<(&'a History, &'a dyn Fn(&History) -> Report)>,
+    pub(crate) audience: Audience,
+}
+
+impl<'a> About<'a> {
+    /// The history at this path, for the public.
+    pub(crate) fn at(path: &'a Path) -> About<'a> {
+        About { path, header: None, rows: None, audience: Audience::Public }
+    }
+}
+
+/// Prints a report to stdout. The summary ends on the commands in `next`.
 pub(crate) fn print(
     output: Output,
     report: &Report,
-    (path, header): (&Path, Option<&Header>),
+    about: About<'_>,
     next: &[summary::Next],
     timings: Value,
 ) -> Result<()> {
-    // All forms but text and JSON are made to be passed on.
-    let export = || export(report, path, header);
+    let (export, path) = (|| export(report, about), about.path);
     let text = match output {
         Output::Text => {
             let dir = path.parent().filter(|_| path.ends_with("history.jsonl"));
@@ -60,9 +85,10 @@ pub(crate) fn print(
         Output::Junit => export().junit(),
         Output::Sarif => export().sarif(),
         Output::Github => {
-            summarise(&export().markdown())?;
+            let export = export();
+            summarise(&export.markdown())?;
             // These are the only commands that a workflow is meant to obey.
-            return write_to(std::io::stdout().lock(), &export().annotations());
+            return write_to(std::io::stdout().lock(), &export.annotations());
         }
         Output::Json => {
             let mut value = serde_json::to_value(report)?;
@@ -107,21 +133,25 @@ fn write_to(mut stdout: impl Write, text: &str) -> Result<()> {
     }
 }
 
-/// The report with what the history at this path says of its run, which is nothing for one from elsewhere.
-fn export<'r>(report: &'r Report, path: &Path, header: Option<&Header>) -> Export<'r> {
-    let header = header.filter(|own| own.workload.is_some()).cloned().or_else(|| {
-        let file = File::open(path).ok()?;
-        let name = path.display().to_string();
+/// The filtered report, with what the history says of its run.
+fn export(report: &Report, About { path, header, rows, audience }: About<'_>) -> Export<'static> {
+    let read = || {
+        let (file, name) = (File::open(path).ok()?, path.display().to_string());
         jsonl::read_header(BufReader::new(file), &name, &ReadOptions::default()).ok()
-    });
-    let Some(header) = header else { return Export::of(report, &Header::default()) };
+    };
+    let header = header.cloned().or_else(read).unwrap_or_default();
+    let filter = Filter::new(&json!(header), &Value::Null, audience, Redaction::default());
+    let mut export = match rows.filter(|_| filter.needs_rows()) {
+        Some((history, check)) => export_checked_again(&filter, history, report, check),
+        None => filter.export(report, &header),
+    };
     let folder = path.canonicalize().ok().and_then(|p| Some(p.parent()?.to_owned()));
     let part = |p: Option<&Path>| p?.file_name()?.to_str().map(str::to_owned);
     let run = part(folder.as_deref().and_then(Path::parent)).zip(part(folder.as_deref()));
     // Only a history inside a store belongs to a run.
-    let run = run.filter(|_| path.file_name().is_some_and(|name| name == "history.jsonl"));
-    let mut export = Export::of(report, &header);
-    export.origin.run = run.map(|(name, time)| format!("{name}/{time}"));
+    let is_stored = path.ends_with("history.jsonl") && path.with_file_name("status.json").exists();
+    let run = run.filter(|_| is_stored);
+    export.origin.run = run.map(|(name, time)| public_id(&filter, &name, &time));
     export
 }
 

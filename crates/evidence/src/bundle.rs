@@ -75,6 +75,8 @@ pub struct Bundle {
     pub report: Report,
     /// The signature of the finding that it is about.
     pub finding: Option<String>,
+    /// The signature by which the store knows the finding that its ticket tells; `None` if the run has nothing to report.
+    pub signature: Option<String>,
     /// The header of the history inside.
     pub header: Header,
     /// A file name that says what it is: `<name>-<time>-<anomaly>.zip`.
@@ -83,7 +85,7 @@ pub struct Bundle {
 
 /// Creates the evidence bundle of a run or history. The same files always produce the same bytes.
 ///
-/// Secrets are always removed. Any further redaction in `wanted` must preserve the verdict and the anomalies; otherwise
+/// Secrets are always removed. The pseudonyms must preserve the verdict and the anomalies; otherwise
 /// no bundle is created.
 ///
 /// # Errors
@@ -140,6 +142,7 @@ pub fn bundle(
             .as_ref()
             .and_then(|focus| focus.finding(&prepared.report))
             .map(|one| one.signature.clone()),
+        signature: prepared.signature,
         report: prepared.report,
         header: prepared.history.header,
         file_name,

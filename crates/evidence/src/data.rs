@@ -119,6 +119,7 @@ fn sections(prepared: &Prepared, size: &Size, proof: Option<&Proof>) -> Map<Stri
     let report = &prepared.report;
     let Ok(timeline) = timeline(&prepared.history, None, None, size.points);
     let summary = shortened(prepared.summary.clone());
+    let export = texts::export(&prepared.id, report, &prepared.history.header);
     let parts = [
         ("schema", SCHEMA.into()),
         ("run", summary.clone()),
@@ -139,7 +140,7 @@ fn sections(prepared: &Prepared, size: &Size, proof: Option<&Proof>) -> Map<Stri
         ("operations", shortened(operations(prepared, size.operations))),
         ("logs", shortened(logs(prepared, size))),
         ("glossary", entries(prepared)),
-        ("ticket", tickets(&texts::export(&prepared.id, report, &prepared.history.header))),
+        ("ticket", if prepared.withholds_tickets { Value::Null } else { tickets(&export) }),
         ("proof", json!(proof)),
     ];
     parts.into_iter().map(|(name, part)| (name.to_owned(), part)).collect()

@@ -26,15 +26,15 @@ pub enum EvidenceError {
         /// The anomalies that are there.
         found: Vec<String>,
     },
-    /// The keys or values of an application's run were to be redacted.
+    /// The names in an application's run were to be redacted, and its private text included.
     #[error(
-        "the run of an application cannot hide its keys or values, which its commands and its output name in their own ways: redact \
-         only hosts, or repeat the run with --value and topics that may be shown"
+        "the commands and the output of an application name its topics in their own ways, so they cannot be included with --redact \
+         keys: leave out one of the two options"
     )]
     NotRedactable,
     /// Redaction would change what the history shows.
     #[error(
-        "redacting {redaction} would change the verdict from {before} to {after}: the check depends on the meaning of its {redaction}, so redact less"
+        "hiding {redaction} would change the verdict from {before} to {after}, because the check depends on its meaning; --include-private without --redact keeps the originals"
     )]
     VerdictChanged {
         /// What was to be redacted.

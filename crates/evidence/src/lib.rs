@@ -2,7 +2,7 @@
 //!
 //! - [`bundle()`] creates a zip file of a run: one-file report, history whole and shrunk, plan, seed, schedule, versions,
 //!   configurations, log slices, commands, and a manifest with the SHA-256 of everything; [`report_page`] creates only the
-//!   one-file report. Secrets are always removed; values, hosts and keys are redacted on request, without changing the
+//!   one-file report. Secrets are always removed. The user's values, hosts and keys become pseudonyms, without changing the
 //!   verdict.
 //! - [`verify`] checks either using only the file: hashes, signature, and the verdict recomputed from the contained history.
 //!   It reports exactly what was changed: the file of the bundle, the part of the page, the operation. That another version of
@@ -32,8 +32,8 @@ mod originals;
 mod page;
 mod prepared;
 mod proof;
+mod public;
 mod records;
-mod redact;
 mod shortened;
 mod shrunk;
 mod sign;
@@ -51,9 +51,10 @@ pub use judged::Outcome;
 pub use opened::OpenedBundle;
 pub use page::page_with;
 pub use perjury_checker::CheckArguments;
+pub use perjury_privacy::{Audience, Redaction};
 pub use prepared::EvidenceOptions;
+pub use public::{export_checked_again, public_id};
 pub use records::{MASKED_VALUE, records_csv, write_csv};
-pub use redact::{BadRedaction, Redaction};
 pub use sign::{PublicKey, SecretKey, Signed};
 pub use source::Source;
 pub use verify::{Mismatch, Rechecked, Verification, verify};

@@ -1,11 +1,10 @@
 //! What Kafka's own tools can read of a finding: the brokers' segments, and the requests as a capture.
 
 use crate::error::EvidenceError;
-use crate::redact::Redaction;
 use perjury_checker::finding::Finding;
 use perjury_history::witness::Testimony;
 use perjury_history::{History, HistoryBuilder, Payload};
-use perjury_privacy::Filter;
+use perjury_privacy::{Filter, Redaction};
 use perjury_store::RunDir;
 use serde_json::json;
 
@@ -60,7 +59,7 @@ impl Originals {
             return "The brokers' segments and the capture of the requests are left out, because they cannot be redacted.\n".into();
         }
         if self.are_private {
-            return "The brokers' segments and the capture of the requests are left out, because they may hold private text.\n".into();
+            return "The brokers' segments and the capture of the requests are left out, because they may hold private text or the user's names.\n".into();
         }
         let has = |suffix: &str| {
             self.files.iter().map(|(name, _)| name).find(|name| name.ends_with(suffix))

@@ -1,21 +1,20 @@
-//! A source prepared for sharing: without secrets, redacted on request, checked, and reduced to what an anomaly needs.
+//! A source prepared for sharing: without secrets, filtered, checked, and reduced to what an anomaly needs.
 //! Everything in a bundle comes from here, so no original data can leak.
 
+use crate::CheckArguments;
 use crate::error::EvidenceError;
+use crate::hash::sha256;
 use crate::originals::{Originals, without_traces};
-use crate::redact::{Cleaner, Dictionary, Redaction};
+use crate::public::{NAMELESS, public_id, same_as};
 use crate::shrunk::{Shrunk, shrunk};
 use crate::source::{Source, native};
-use crate::{CheckArguments, Outcome};
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_checker::Report;
 use perjury_checker::finding::Finding;
-use perjury_checker::ledger::Fates;
 use perjury_checker::report::Anomaly;
 use perjury_history::{History, jsonl};
-use perjury_privacy::Filter;
+use perjury_privacy::{Audience, Filter, Redaction};
 use perjury_render::inert;
-use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::harm;
 use perjury_secrets::Secrets;
 use perjury_store::{LogLine, LogQuery, RunDir, RunFinding, read_logs};
@@ -40,10 +39,10 @@ const CONFIGS_MAX: usize = 100;
 pub struct EvidenceOptions {
     /// The finding or the anomaly to show, by name; `lost-write:2` is its second case. The worst one when absent.
     pub anomaly: Option<String>,
-    /// What is redacted.
+    /// What gets pseudonyms even if Perjury generated it, or the audience may see it.
     pub redaction: Redaction,
-    /// Whether private text is included. [`Source::private`] shows it.
-    pub include_private: bool,
+    /// Who reads it. [`Source::private`] shows what only a trusted reader gets.
+    pub audience: Audience,
 }
 
 /// The anomaly that a bundle is about.
@@ -75,7 +74,12 @@ pub(crate) struct Prepared {
     pub(crate) plan: Value,
     pub(crate) header: Value,
     pub(crate) nodes: Vec<String>,
+    /// Of which kinds it has pseudonyms.
     pub(crate) redaction: Redaction,
+    /// Whether its tickets could be passed on by a reader who takes them for filtered.
+    pub(crate) withholds_tickets: bool,
+    /// The signature by which the store knows the finding that its ticket tells.
+    pub(crate) signature: Option<String>,
     /// What is left out as private.
     pub(crate) filter: Filter,
     pub(crate) focus: Option<Focus>,
@@ -89,61 +93,76 @@ pub(crate) struct Prepared {
 
 impl Prepared {
     pub(crate) fn new(source: Source, wanted: &EvidenceOptions) -> Result<Prepared, EvidenceError> {
-        let filter =
-            if wanted.include_private { Filter::including_private() } else { source.filter() };
         let Source { id, mut text, mut history, mut summary, mut plan, judged, dir } = source;
-        let mut before = judged.check(&history);
+        let mut report = judged.check(&history);
+        let (header, mut redaction) = (json!(history.header), wanted.redaction);
+        if report.is_of_application() || report.is_of_sequences() {
+            // Its records are Perjury's own, and its names get pseudonyms unless they are included.
+            if report.is_of_application() && wanted.audience != Audience::Public && redaction.keys {
+                return Err(EvidenceError::NotRedactable);
+            }
+            redaction.values = false;
+        }
+        let filter = Filter::new(&header, &plan, wanted.audience, redaction);
+        let filter = filter.with_rows(&history, &report.model);
+        let public = Filter::of(&header, &plan);
+        let withholds_tickets =
+            wanted.audience == Audience::Team && (public.needs_rows() || public.replaced().hosts);
         // Before their values are left out of the plan, since logs may repeat them.
         let mut secrets = Secrets::new();
-        secrets.learn(&json!([history.header, plan]));
-        if let Some(filtered) = filter.history(&history, &mut drop) {
-            (text, history) = native(filtered, Path::new(&id))?;
-            before = same_as(&before, judged.check(&history), "private text")?;
-        }
-        filter.plan(&mut plan);
-        filter.json(&mut summary["problem"]);
-        // The address names a host of the team, and is of no use to others.
-        summary.as_object_mut().map(|fields| fields.shift_remove("job_url"));
-        if before.is_of_application() && (wanted.redaction.keys || wanted.redaction.values) {
-            return Err(EvidenceError::NotRedactable);
-        }
-        let focus = focus(&id, &before, wanted.anomaly.as_deref())?;
-        let originals = Originals::of(
-            dir.as_ref(),
-            focus.as_ref().and_then(|one| one.finding(&before)),
-            wanted.redaction,
-            &filter,
-        )?;
+        secrets.learn(&json!([header, plan]));
+        let focus = focus(&id, &report, wanted.anomaly.as_deref())?;
+        let finding = focus.as_ref().and_then(|one| one.finding(&report));
+        let signature = crate::ticket::told(&report, finding.map(|one| one.signature.as_str()));
+        let originals = Originals::of(dir.as_ref(), finding, redaction, &filter)?;
         // A copy of a run has the rows without the files, and a ticket must cite only what its bundle holds.
-        let is_cited = focus
-            .as_ref()
-            .and_then(|one| harm::Harm::of(&before, one.finding(&before)?))
+        let is_cited = finding
+            .and_then(|one| harm::Harm::of(&report, one))
             .is_some_and(|harm| harm.captured || !harm.segments.is_empty());
-        if originals.files.is_empty()
-            && (is_cited || !wanted.redaction.is_none())
-            && let Some(plain) = without_traces(&history)
-        {
-            (text, history) = native(plain, Path::new(&id))?;
-            before = same_as(&before, judged.check(&history), "requests and segments")?;
+        let is_traceless = originals.files.is_empty() && (is_cited || !redaction.is_none());
+        let plain = is_traceless.then(|| without_traces(&history)).flatten();
+        let filtered = filter.history(plain.as_ref().unwrap_or(&history));
+        if let Some(filtered) = filtered.or(plain) {
+            (text, history) = native(filtered, Path::new(&id))?;
+            report = same_as(&report, judged.check(&history), "the private data")?;
+        }
+        let focus = focus.filter(|one| report.anomalies.contains_key(&one.anomaly));
+        let id = match &dir {
+            Some(dir) => public_id(&filter, dir.id().name(), dir.id().time()),
+            None if filter.shows_name(&id, true) => id,
+            None => format!("{NAMELESS}-{}", &sha256(&[&text])[..8]),
+        };
+        filter.plan(&mut plan);
+        filter.json(&mut summary);
+        summary["id"] = id.as_str().into();
+        summary["name"] = id.split('/').next().into();
+        if let Some(dir) = &dir {
+            summary["time"] = dir.id().time().into();
         }
         let dir = dir.filter(|_| !filter.withholds_logs());
-        let mut lines = logged(dir.as_ref(), &history, &before, focus.as_ref())?;
-        lines.iter_mut().for_each(|one| one.line.text = filter.log_line(&one.line.text).into());
+        let mut lines = logged(dir.as_ref(), &history, &report, focus.as_ref())?;
         let configs = dir.as_ref().map(|dir| configs(dir, &filter)).unwrap_or_default();
-        let mut cleaner =
-            cleaner(secrets, &history, &before.model, &plan, &lines, &configs, wanted.redaction);
-        let (text, history, report) = cleaned(&mut cleaner, text, history, before, &judged)?;
-        cleaner.json(&mut plan);
+        let parsed = configs.iter().filter_map(|(_, c)| serde_json::from_slice::<Value>(c).ok());
+        parsed.for_each(|settings| secrets.learn(&settings));
+        for Line { line, .. } in &mut lines {
+            line.text = filter.log_line(&secrets.text(&line.text)).into();
+        }
+        if let Some(clean) = secretless(&secrets, &text) {
+            let options = jsonl::ReadOptions::default();
+            history = jsonl::read(clean.as_slice(), "the cleaned history", &options)?;
+            (text, report) = (clean, same_as(&report, judged.check(&history), "the secrets")?);
+        }
         let mut header = json!(history.header);
-        cleaner.json(&mut header);
-        cleaner.json(&mut summary);
-        let summary = judge_summary(&summary, &report);
-        let shrunk = focus.as_ref().and_then(|f| shrunk(&history, &report, f, &judged.options()));
+        [&mut plan, &mut header, &mut summary].into_iter().for_each(|one| secrets.json(one));
         Ok(Prepared {
-            lines: lines.into_iter().map(|line| clean_line(&cleaner, line)).collect(),
-            configs: configs.into_iter().map(|(p, c)| (p, clean_config(&cleaner, &c))).collect(),
+            configs: configs.into_iter().map(|(p, c)| (p, clean_config(&secrets, &c))).collect(),
             nodes: dir.map(|dir| dir.nodes()).unwrap_or_default(),
-            redaction: wanted.redaction,
+            redaction: filter.replaced(),
+            summary: judge_summary(&summary, &report),
+            shrunk: focus.as_ref().and_then(|f| shrunk(&history, &report, f, &judged.options())),
+            withholds_tickets,
+            signature,
+            lines,
             filter,
             originals,
             id,
@@ -151,11 +170,9 @@ impl Prepared {
             history,
             report,
             judged,
-            summary,
             plan,
             header,
             focus,
-            shrunk,
         })
     }
 }
@@ -302,104 +319,19 @@ fn configs(dir: &RunDir, filter: &Filter) -> Vec<(String, Vec<u8>)> {
     read.take(CONFIGS_MAX).collect()
 }
 
-/// Learns every secret and every original from all that will be written.
-fn cleaner(
-    mut secrets: Secrets,
-    history: &History,
-    model: &str,
-    plan: &Value,
-    lines: &[Line],
-    configs: &[(String, Vec<u8>)],
-    redaction: Redaction,
-) -> Cleaner {
-    let mut dictionary = Dictionary::default();
-    if !redaction.is_none() {
-        dictionary = Dictionary::of(history, model, redaction);
-    }
-    let header = serde_json::to_value(&history.header).unwrap_or_default();
-    let parsed = configs.iter().filter_map(|(_, c)| serde_json::from_slice::<Value>(c).ok());
-    for settings in [header, plan.clone()].into_iter().chain(parsed) {
-        secrets.learn(&settings);
-        dictionary.cluster(&settings);
-    }
-    lines.iter().for_each(|line| dictionary.running_text(&line.line.text));
-    for event in history.events().filter(|_| redaction.hosts) {
-        if let Some(error) = event.error {
-            dictionary.running_text(&error.message);
-        }
-    }
-    Cleaner::new(secrets, dictionary)
-}
-
-/// The history's text, the history and its report, cleaned; the same bytes where there is nothing to clean.
-fn cleaned(
-    cleaner: &mut Cleaner,
-    text: Vec<u8>,
-    history: History,
-    before: Report,
-    judged: &CheckArguments,
-) -> Result<(Vec<u8>, History, Report), EvidenceError> {
-    let redaction = cleaner.dictionary().redaction;
-    let new = if redaction.is_none() {
-        match secretless(cleaner, &text) {
-            None => return Ok((text, history, before)),
-            Some(new) => new,
-        }
-    } else {
-        pseudonymous(cleaner, &history)
-    };
-    let name = "the cleaned history";
-    let history = jsonl::read(new.as_slice(), name, &jsonl::ReadOptions::default())?;
-    let redaction = if redaction.is_none() { "secrets".into() } else { redaction.to_string() };
-    let report = same_as(&before, judged.check(&history), &redaction)?;
-    Ok((new, history, report))
-}
-
-/// The report after a redaction, unless that has changed what it concludes.
-fn same_as(before: &Report, after: Report, redaction: &str) -> Result<Report, EvidenceError> {
-    let fates = |report: &Report| report.ledger.as_ref().map(|ledger| ledger.fates);
-    // A warning about a line in a log goes with that line, and no verdict depends on it.
-    let outcome = |report: &Report| {
-        let mut outcome = Outcome::of(report);
-        outcome.anomalies.remove(BROKER_EXCEPTION.name);
-        outcome
-    };
-    if outcome(before) == outcome(&after) && fates(before) == fates(&after) {
-        return Ok(after);
-    }
-    Err(EvidenceError::VerdictChanged {
-        redaction: redaction.into(),
-        before: conclusion(before),
-        after: conclusion(&after),
-    })
-}
-
-/// All that redaction must preserve, for a message.
-fn conclusion(report: &Report) -> String {
-    let records = report.ledger.as_ref().map_or_else(String::new, |ledger| {
-        let Fates { present, lost, removed, undetermined, duplicated, .. } = ledger.fates;
-        format!(
-            " with {present} records present, {lost} lost, {removed} removed, {undetermined} undetermined and {duplicated} duplicated"
-        )
-    });
-    format!("{}{records}", Outcome::of(report))
-}
-
 /// The history's text without secrets; `None` when it holds none.
-fn secretless(cleaner: &Cleaner, text: &[u8]) -> Option<Vec<u8>> {
+fn secretless(secrets: &Secrets, text: &[u8]) -> Option<Vec<u8>> {
     let whole = String::from_utf8_lossy(text);
     let first = whole.lines().next().unwrap_or_default();
     // Most histories hold none, which shows soonest in one piece.
-    if header_line(cleaner, first).is_none()
-        && matches!(cleaner.without_secrets(&whole), Cow::Borrowed(_))
-    {
+    if header_line(secrets, first).is_none() && matches!(secrets.text(&whole), Cow::Borrowed(_)) {
         return None;
     }
     let mut out: Vec<u8> = Vec::new();
     let mut changed = false;
     for (n, line) in whole.split_inclusive('\n').enumerate() {
-        let clean = if n == 0 { header_line(cleaner, line) } else { None };
-        let clean = clean.map_or_else(|| cleaner.without_secrets(line), Cow::Owned);
+        let clean = if n == 0 { header_line(secrets, line) } else { None };
+        let clean = clean.map_or_else(|| secrets.text(line), Cow::Owned);
         changed |= *clean != *line;
         out.extend_from_slice(clean.as_bytes());
     }
@@ -407,25 +339,11 @@ fn secretless(cleaner: &Cleaner, text: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// The header without secrets; `None` when it is not JSON or holds none.
-fn header_line(cleaner: &Cleaner, line: &str) -> Option<String> {
+fn header_line(secrets: &Secrets, line: &str) -> Option<String> {
     let before: Value = serde_json::from_str(line).ok()?;
     let mut after = before.clone();
-    cleaner.json(&mut after);
+    secrets.json(&mut after);
     (after != before).then(|| format!("{after}\n"))
-}
-
-/// The history written again with pseudonyms. A torn last line stays one.
-fn pseudonymous(cleaner: &mut Cleaner, history: &History) -> Vec<u8> {
-    let mut out = Vec::new();
-    // Writing to memory cannot fail.
-    let _ = jsonl::write_header(&mut out, &cleaner.header(&history.header));
-    for event in history.events() {
-        let _ = jsonl::write_event(&mut out, &cleaner.event(event));
-    }
-    if history.torn {
-        out.extend_from_slice(b"{\"index\":");
-    }
-    out
 }
 
 /// The line of the list of runs. Only what describes the run itself is taken from the stored one: the rest quotes the stored
@@ -471,29 +389,24 @@ fn is_harmless(anomaly: &Anomaly) -> bool {
     anomaly.harmless && anomaly.violations == 0
 }
 
-fn clean_line(cleaner: &Cleaner, mut line: Line) -> Line {
-    line.line.text = cleaner.text(&line.line.text);
-    line
-}
-
-fn clean_config(cleaner: &Cleaner, content: &[u8]) -> Vec<u8> {
+fn clean_config(secrets: &Secrets, content: &[u8]) -> Vec<u8> {
     if let Ok(mut value) = serde_json::from_slice::<Value>(content) {
-        cleaner.json(&mut value);
+        secrets.json(&mut value);
         return inert(&format!("{value:#}\n")).into_bytes();
     }
     let text = String::from_utf8_lossy(content);
-    let lines: Vec<String> = text.lines().map(|line| property(cleaner, line)).collect();
+    let lines: Vec<String> = text.lines().map(|line| property(secrets, line)).collect();
     inert(&lines.join("\n")).into_bytes()
 }
 
 /// A line of a properties file, whose value is removed when its name is a secret's.
-fn property(cleaner: &Cleaner, line: &str) -> String {
+fn property(secrets: &Secrets, line: &str) -> String {
     match line.split_once('=') {
         Some((name, value))
             if perjury_secrets::is_secret_name(name.trim()) && !value.is_empty() =>
         {
             format!("{name}={}", perjury_secrets::REMOVED)
         }
-        _ => cleaner.text(line),
+        _ => secrets.text(line).into(),
     }
 }

@@ -91,7 +91,7 @@ impl Source {
     pub fn private(&self) -> Result<Vec<String>, EvidenceError> {
         let filter = self.filter();
         let mut lines = filter.preview();
-        filter.history(&self.history, &mut |text| lines.push(text));
+        lines.extend(filter.preview_of_rows(&self.history));
         if let Some(dir) = self.dir.as_ref().filter(|_| filter.withholds_logs()) {
             let output = crate::prepared::whole_output(dir, &self.history)?;
             lines.extend(output.into_iter().map(|one| one.line.text));

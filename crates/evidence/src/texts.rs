@@ -3,7 +3,7 @@
 use crate::prepared::Prepared;
 use perjury_checker::Report;
 use perjury_history::Header;
-use perjury_privacy::{Filter, LEFT_OUT};
+use perjury_privacy::LEFT_OUT;
 use perjury_render::{self as render, Export};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ pub(crate) fn tool() -> String {
 
 /// The report on a history that is in evidence. What is private has been left out of that, or the user chose to include it.
 pub(crate) fn export<'r>(run: &str, report: &'r Report, header: &Header) -> Export<'r> {
-    let mut export = Export::through(&Filter::including_private(), report, header);
+    let mut export = Export::unfiltered(report, header);
     export.origin.run = Some(run.to_owned());
     export
 }
@@ -36,8 +36,7 @@ pub(crate) fn renderings(
     header: &Header,
     finding: Option<&str>,
 ) -> [(String, String); 3] {
-    let mut focused = report.clone();
-    focused.findings.sort_by_key(|one| Some(one.signature.as_str()) != finding);
+    let focused = crate::ticket::with_first(report, finding);
     let mut export = export(run, &focused, header);
     export.origin.bundle = Some(BUNDLE.into());
     [
@@ -116,7 +115,10 @@ fn reproduce(prepared: &Prepared) -> String {
     if prepared.shrunk.is_some() {
         let _ = writeln!(out, "perjury check shrunk.jsonl{options}");
     }
-    if !prepared.plan.is_null() && !prepared.plan.to_string().contains(LEFT_OUT) {
+    let plan = prepared.plan.to_string();
+    let is_whole =
+        !prepared.redaction.hosts && !plan.contains(LEFT_OUT) && !plan.contains("<path>");
+    if !prepared.plan.is_null() && is_whole {
         out.push_str(
             "\n# Run the same plan again: the same operations and faults under the same seed.\n",
         );
@@ -148,7 +150,8 @@ fn readme(prepared: &Prepared) -> String {
         let _ = writeln!(out, "{}. {}", i + 1, sentence.text);
     }
     let mut redacted = if prepared.redaction.is_none() {
-        "Only passwords and other secrets are redacted.".to_owned()
+        "No record, topic or host has a pseudonym. Passwords and other secrets are removed."
+            .to_owned()
     } else {
         format!(
             "Redacted: {}. The same pseudonym stands for the same original everywhere.",

@@ -231,15 +231,20 @@ pub fn is_allowed(bundle: &Bundle) -> bool {
         || report.findings.first().is_some_and(|one| one.judgement != Judgement::Violation)
 }
 
-/// The signature of the finding that the ticket for this bundle tells; `None` if the run has nothing to report.
-pub fn signature(bundle: &Bundle) -> Option<String> {
-    render::signature(&focused(bundle)).map(str::to_owned)
+/// The signature of the finding that a ticket about this `finding` tells; `None` if the run has nothing to report.
+pub(crate) fn told(report: &Report, finding: Option<&str>) -> Option<String> {
+    render::signature(&with_first(report, finding)).map(str::to_owned)
 }
 
 /// The bundle's report, with the finding that explains the bundle's anomaly first.
 fn focused(bundle: &Bundle) -> Report {
-    let mut report = bundle.report.clone();
-    report.findings.sort_by_key(|finding| Some(&finding.signature) != bundle.finding.as_ref());
+    with_first(&bundle.report, bundle.finding.as_deref())
+}
+
+/// The report with the finding of this signature first.
+pub(crate) fn with_first(report: &Report, finding: Option<&str>) -> Report {
+    let mut report = report.clone();
+    report.findings.sort_by_key(|one| Some(one.signature.as_str()) != finding);
     report
 }
 

@@ -182,10 +182,11 @@ fn told(
 ) {
     let part = |name: &str| data.get(name).unwrap_or(&Value::Null);
     let (run, detail) = (part("run"), part("detail"));
+    let export = texts::export(&v.run, report, &history.header);
     for (name, agrees) in [
         ("detail", shows(&detail["report"], &json!(report)) && detail["summary"] == *run),
         ("run", shows(run, &judge_summary(run, report))),
-        ("ticket", *part("ticket") == tickets(&texts::export(&v.run, report, &history.header))),
+        ("ticket", part("ticket").is_null() || *part("ticket") == tickets(&export)),
     ] {
         if !agrees {
             v.breach(format!("{prefix}part {name}"), NOT_ITS_OWN);

@@ -1,270 +1,211 @@
-//! Leaves private text out of what is sent to others: the user's command lines, the output of the programs that they named, and
-//! properties that are not known to be harmless. Any of it may hold a secret of any shape, so it is left out whole. No verdict depends on it.
+//! The filter that every export passes. It lets through only what is known to be public.
+//!
+//! Private text, such as the user's command lines, may hold a secret of any shape, so it is left out whole. The user's records and
+//! names become pseudonyms, so that a history is judged as before.
 #![warn(clippy::disallowed_methods)]
 
 mod errors;
-mod plan;
-mod text;
+mod private_text;
+mod pseudonyms;
+mod redaction;
+mod report;
 
 pub use perjury_secrets::LEFT_OUT;
+pub use redaction::{BadRedaction, Redaction};
 
-use perjury_history::{Event, Header, History, HistoryBuilder, OpError, Payload};
+use perjury_history::{Header, History};
+use perjury_render::Export;
 use perjury_report::report::Report;
-use plan::Inventory;
-use serde_json::{Map, Value, json};
+use private_text::PrivateText;
+use pseudonyms::{Author, Pseudonyms, Scope};
+use serde_json::{Value, json};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The header field of an application's history.
 const APPLICATION: &str = "application";
+/// The model of histories of sends and polls.
+const KAFKA: &str = "kafka";
 
-/// What to leave out of one run.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Filter(Option<Inventory>);
+/// Who reads an export.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Audience {
+    /// Anybody: neither private text nor the user's data is there.
+    #[default]
+    Public,
+    /// Those who may read the store: they see its records and names, but no private text.
+    Team,
+    /// Somebody to whom the user chose to show everything.
+    Trusted,
+}
+
+/// What to leave out of one run, and what to replace.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Filter {
+    private: PrivateText,
+    pseudonyms: Option<Arc<Pseudonyms>>,
+    /// Whether it has read the rows, and not only the header.
+    knows_rows: bool,
+}
 
 impl Filter {
-    /// That of a run with this header and this `plan.json`. Either may be null. A history from another recorder has no private text.
+    /// That of a run with this header and this `plan.json`, for the public. Either may be null.
     pub fn of(header: &Value, plan: &Value) -> Filter {
-        let run = Inventory::of([&header["plan"], plan], !header[APPLICATION].is_null());
-        Filter(run.map(|run| run.recorded_by(&header["versions"]["perjury"])))
+        Filter::new(header, plan, Audience::Public, Redaction::default())
     }
 
-    /// That of a history without its run.
-    pub fn of_header(header: &Header) -> Filter {
-        let run =
-            Inventory::of([&header.plan, &Value::Null], header.other.contains_key(APPLICATION));
-        Filter(
-            run.map(|run| run.recorded_by(header.versions.get("perjury").unwrap_or(&Value::Null))),
-        )
+    /// The same for those who may read the store.
+    pub fn for_team(header: &Value, plan: &Value) -> Filter {
+        Filter::new(header, plan, Audience::Team, Redaction::default())
     }
 
-    /// Leaves out nothing: the user chose so, or the text has been filtered.
+    /// The same for any audience. What is `asked` for gets pseudonyms even if the audience may see it.
+    pub fn new(header: &Value, plan: &Value, audience: Audience, asked: Redaction) -> Filter {
+        let hides_users = audience == Audience::Public;
+        let scope = Scope { author: Author::of(header, plan), hides_users, asked };
+        Filter {
+            private: match audience {
+                Audience::Trusted => PrivateText::included(),
+                Audience::Public | Audience::Team => PrivateText::of(header, plan),
+            },
+            pseudonyms: (!scope.is_empty()).then(|| Pseudonyms::new(scope, header, plan).into()),
+            knows_rows: false,
+        }
+    }
+
+    /// Lets everything through: the user chose so, or it has been filtered.
     pub fn including_private() -> Filter {
-        Filter(None)
+        Filter { private: PrivateText::included(), pseudonyms: None, knows_rows: false }
+    }
+
+    /// Whether it lets everything through.
+    pub fn is_open(&self) -> bool {
+        self.private.is_included() && self.pseudonyms.is_none()
+    }
+
+    /// Whether the user's data is in the rows, where a filter that knows only the header cannot tell it from Perjury's. A report or
+    /// a page of such a run is made anew from [`Filter::history`].
+    pub fn needs_rows(&self) -> bool {
+        self.pseudonyms.as_ref().is_some_and(|all| {
+            matches!(all.scope().author, Author::User | Author::Application) || all.replaced().keys
+        })
+    }
+
+    /// This filter, after reading the records and names of a history. `model` is what that was judged as.
+    #[must_use]
+    pub fn with_rows(&self, history: &History, model: &str) -> Filter {
+        let pseudonyms = self.pseudonyms.as_ref().map(|all| all.with_rows(history, model).into());
+        Filter { private: self.private.clone(), pseudonyms, knows_rows: true }
+    }
+
+    /// Of which kinds it has pseudonyms.
+    pub fn replaced(&self) -> Redaction {
+        self.pseudonyms.as_ref().map(|all| all.replaced()).unwrap_or_default()
     }
 
     /// Whether the run's files may hold private text.
     pub fn withholds_files(&self) -> bool {
-        self.0
-            .as_ref()
-            .is_some_and(|run| run.has_private_logs || run.has_driver || !run.fields.is_empty())
+        self.private.withholds_files()
     }
 
     /// Whether its logs and its nodes' configurations are private as a whole.
     pub fn withholds_logs(&self) -> bool {
-        self.0.as_ref().is_some_and(|run| run.has_private_logs)
+        self.private.withholds_logs()
     }
 
-    /// Whether a segment or a capture that the run has kept may hold private text. Nothing can be cut out of such a file.
+    /// Whether a segment or a capture that the run has kept may hold anything that is not public. Nothing can be cut out of such a file.
     pub fn withholds_bytes(&self, file: &[u8]) -> bool {
-        self.0.as_ref().is_some_and(|run| {
-            let text = String::from_utf8_lossy(file);
-            run.has_unchecked_records
-                || run.repeated.iter().any(|value| text.contains(value.expose()))
-        })
+        self.private.withholds_bytes(file)
+            || self.pseudonyms.as_ref().is_some_and(|all| all.may_be_in(file))
     }
 
     /// The private fields of its plan, for their owner to read before including them.
     pub fn preview(&self) -> Vec<String> {
-        let fields = self
-            .0
-            .iter()
-            .flat_map(|run| &run.fields)
-            .filter(|field| field.value.expose() != LEFT_OUT);
-        fields.map(|field| format!("{}={}", field.name, field.value.expose())).collect()
+        self.private.preview()
     }
 
-    /// A message or a line without private text.
-    pub fn text<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        self.0.as_ref().map_or(text.into(), |run| text::filtered(text, run))
+    /// The same for the parts of rows that have private text.
+    pub fn preview_of_rows(&self, history: &History) -> Vec<String> {
+        let mut lines = Vec::new();
+        self.private.history(history, &mut |line| lines.push(line));
+        lines
     }
 
-    /// A line of a broker's log. One that names a private property is left out, since it may have the value in another spelling.
-    pub fn log_line<'a>(&self, line: &'a str) -> Cow<'a, str> {
-        match self.0.as_ref().and_then(|run| run.private_property_in(line)) {
-            Some(name) => format!("{name}={LEFT_OUT}").into(),
-            None => self.text(line),
+    /// Whether the name of a file, or of a run that was made of the user's files, may be shown. Those are often named after hosts.
+    pub fn shows_name(&self, name: &str, is_of_file: bool) -> bool {
+        let scope = self.pseudonyms.as_ref().map(|all| all.scope());
+        let is_label = |scope: &Scope| scope.author != Author::User && !is_of_file;
+        scope.is_none_or(|scope| is_label(&scope)) || pseudonyms::is_public_text(name)
+    }
+
+    fn renamed<'a>(&self, text: Cow<'a, str>) -> Cow<'a, str> {
+        match self.pseudonyms.as_ref().map(|all| all.text(&text)) {
+            Some(Cow::Owned(renamed)) => Cow::Owned(renamed),
+            _ => text,
         }
     }
 
-    /// The configuration file of a node without private properties. It may write them with escapes.
+    /// Filters a message.
+    pub fn text<'a>(&self, text: &'a str) -> Cow<'a, str> {
+        self.renamed(self.private.text(text))
+    }
+
+    /// Filters a line of a broker's log.
+    pub fn log_line<'a>(&self, line: &'a str) -> Cow<'a, str> {
+        self.renamed(self.private.log_line(line))
+    }
+
+    /// Filters the configuration file of a node.
     pub fn configuration(&self, file: &str) -> String {
-        let line = |line: &str| match line.split_once('=').zip(self.0.as_ref()) {
-            Some(((name, _), run)) if run.is_private_property(name) => {
-                format!("{name}={LEFT_OUT}\n")
-            }
-            _ => self.text(line).into(),
-        };
-        file.split_inclusive('\n').map(line).collect()
+        self.renamed(self.private.configuration(file).into()).into()
     }
 
     /// Filters a `plan.json`, or the plan in a header.
     pub fn plan(&self, plan: &mut Value) {
-        self.0.iter().for_each(|run| run.filter_plan(plan));
+        self.private.plan(plan);
+        self.pseudonyms.iter().for_each(|all| all.json(plan));
     }
 
     /// Filters the header of a history.
     pub fn header(&self, header: &mut Header) {
-        self.plan(&mut header.plan);
-        self.nodes(&mut header.cluster);
-        if let Some(application) = header.other.get_mut(APPLICATION).filter(|_| self.0.is_some()) {
-            plan::filter_sources(application);
-        }
+        self.private.header(header);
+        self.pseudonyms.iter().for_each(|all| all.header(header));
     }
 
-    /// The report without private text.
+    /// Filters rows of a history that Perjury recorded, and whatever was made of them.
+    pub fn json(&self, value: &mut Value) {
+        self.private.json(value);
+        self.pseudonyms.iter().for_each(|all| all.json(value));
+    }
+
+    /// The filtered history; `None` if it is the same. Unless [`Filter::with_rows`] has read it, it is taken for one of Kafka.
+    pub fn history(&self, history: &History) -> Option<History> {
+        if !self.knows_rows {
+            return self.with_rows(history, KAFKA).history(history);
+        }
+        let plain = self.private.history(history, &mut drop);
+        let renamed = |all: &Arc<Pseudonyms>| all.history(plain.as_ref().unwrap_or(history));
+        self.pseudonyms.as_ref().and_then(renamed).or(plain)
+    }
+
+    /// The filtered report. Sentences about the user's records cannot be filtered, so of such a report only the result remains.
     pub fn report<'a>(&self, report: &'a Report) -> Cow<'a, Report> {
-        let whole = if self.0.is_some() { json!(report) } else { Value::Null };
-        let mut filtered = whole.clone();
-        self.json(&mut filtered);
-        if filtered == whole {
+        if self.is_open() {
             return Cow::Borrowed(report);
         }
-        // Only text has changed. If it does not parse all the same, no report is safer than the whole one.
-        let blank = |_| Report::blank(&report.model, report.operations, report.events);
-        Cow::Owned(serde_json::from_value(filtered).unwrap_or_else(blank))
+        if self.pseudonyms.as_ref().is_some_and(|all| all.scope().hides_all()) {
+            return Cow::Owned(report::result_only(report));
+        }
+        let mut filtered = json!(report);
+        self.json(&mut filtered);
+        // Only text has changed. If it does not parse all the same, less is safer than the whole.
+        Cow::Owned(serde_json::from_value(filtered).unwrap_or_else(|_| report::result_only(report)))
     }
 
-    /// The history without private text; `None` if it has none. `withheld` hears of each part of a row that has some.
-    pub fn history(&self, history: &History, withheld: &mut dyn FnMut(String)) -> Option<History> {
-        self.0.as_ref()?;
-        let mut header = history.marked_header().into_owned();
+    /// The forms of a report that are made to be passed on.
+    pub fn export(&self, report: &Report, header: &Header) -> Export<'static> {
+        let mut header = header.clone();
         self.header(&mut header);
-        let (mut changed, mut errors) = (BTreeMap::new(), BTreeMap::new());
-        let has_text = |row: &usize| {
-            self.withholds_files() || history.process(*row).is_some_and(|by| !by.is_client())
-        };
-        for row in (0..history.len()).filter(has_text).filter(|row| history.extra(*row).is_some()) {
-            let whole = history.event(row);
-            let event = self.event(whole.clone(), &mut errors);
-            if event != whole {
-                withheld(match (whole.value, whole.error) {
-                    (_, Some(error)) if event.error.as_ref() != Some(&error) => {
-                        format!("{}: {}", error.code, error.message)
-                    }
-                    (Payload::Json(value), _) if whole.ext == event.ext => value.to_string(),
-                    _ => Value::Object(whole.ext).to_string(),
-                });
-                changed.insert(row, event);
-            }
-        }
-        if changed.is_empty() && header == *history.marked_header() {
-            return None;
-        }
-        let mut builder = HistoryBuilder::new(header);
-        (0..history.len()).for_each(|row| {
-            builder.push(&changed.remove(&row).unwrap_or_else(|| history.event(row)))
-        });
-        Some(builder.finish())
-    }
-
-    fn event(&self, mut event: Event, errors: &mut errors::Known) -> Event {
-        match &mut event.value {
-            Payload::Json(value) if event.f.as_str() == "configuration" => self.nodes(value),
-            Payload::Json(value) => self.within(value, errors),
-            _ => {}
-        }
-        event.error.iter_mut().for_each(|error| self.error(error, errors));
-        self.fields(&mut event.ext, errors);
-        event
-    }
-
-    fn error(&self, error: &mut OpError, known: &mut errors::Known) {
-        // Releases before 0.5.0 did not mark a driver's messages.
-        let is_private =
-            self.0.as_ref().is_some_and(|run| run.has_users_driver) && !error.message.is_empty();
-        let message = if is_private { LEFT_OUT.into() } else { self.text(&error.message).into() };
-        let filtered = OpError { code: self.code(&error.code).into(), message };
-        *error = errors::with_meaning_of(error, filtered, known);
-    }
-
-    /// A driver of the user's may give any text as the code of an error.
-    fn code<'a>(&self, code: &'a str) -> Cow<'a, str> {
-        if perjury_secrets::is_error_name(code)
-            || !self.0.as_ref().is_some_and(|run| run.has_users_driver)
-        {
-            self.text(code)
-        } else {
-            LEFT_OUT.into()
-        }
-    }
-
-    /// Filters a cluster driver's description of its nodes.
-    fn nodes(&self, description: &mut Value) {
-        if self.withholds_logs() {
-            plan::filter_nodes(description);
-        }
-        self.json(description);
-    }
-
-    /// Filters rows of a history, and whatever was made of them.
-    pub fn json(&self, value: &mut Value) {
-        self.within(value, &mut BTreeMap::new());
-    }
-
-    fn within(&self, value: &mut Value, errors: &mut errors::Known) {
-        match value {
-            Value::String(text) => {
-                if let Cow::Owned(filtered) = self.text(text) {
-                    *text = filtered;
-                }
-            }
-            Value::Array(items) => items.iter_mut().for_each(|item| self.within(item, errors)),
-            Value::Object(fields) => self.fields(fields, errors),
-            _ => {}
-        }
-    }
-
-    fn log_lines(&self, value: &mut Value, errors: &mut errors::Known) {
-        match value {
-            Value::String(line) => *line = self.log_line(line).into(),
-            Value::Array(lines) => lines.iter_mut().for_each(|line| self.log_lines(line, errors)),
-            other => self.within(other, errors),
-        }
-    }
-
-    fn fields(&self, fields: &mut Map<String, Value>, errors: &mut errors::Known) {
-        let Some(run) = &self.0 else { return };
-        let is_configuration = fields.get("f").is_some_and(|f| f == "configuration");
-        // A producer's lines are librdkafka's.
-        let has_log = run.has_private_logs && !fields.contains_key("producer");
-        let is_cause = fields.contains_key("cause");
-        let is_log_line = is_cause || fields.contains_key("node");
-        for (name, value) in fields.iter_mut() {
-            match name.as_str() {
-                "value" if is_configuration => self.nodes(value),
-                "error"
-                    if let Ok(mut error) = serde_json::from_value::<OpError>(value.clone())
-                        && value["code"].is_string() =>
-                {
-                    self.error(&mut error, errors);
-                    *value = json!(error);
-                }
-                "errors" | "info_causes"
-                    if let Value::Object(counts) = value
-                        && counts.values().all(Value::is_u64) =>
-                {
-                    for (code, count) in std::mem::take(counts) {
-                        let sum = counts.entry(self.code(&code)).or_insert(json!(0));
-                        *sum = json!(sum.as_u64().unwrap_or(0) + count.as_u64().unwrap_or(0));
-                    }
-                }
-                "line" | "log_tail" | "quote" if has_log => plan::leave_out(value),
-                "text" if has_log && is_cause => plan::leave_out(value),
-                "line" | "log_tail" | "quote" => self.log_lines(value, errors),
-                "text" if is_log_line => self.log_lines(value, errors),
-                _ if run.is_private_property(name) => plan::leave_out(value),
-                _ => self.within(value, errors),
-            }
-        }
-        if fields.keys().any(|name| name.contains(perjury_secrets::MARKS)) {
-            *fields = std::mem::take(fields)
-                .into_iter()
-                .map(|(name, value)| (self.text(&name).into(), value))
-                .collect();
-        }
+        Export::unfiltered(&self.report(report), &header).into_owned()
     }
 }
-
-#[cfg(test)]
-mod tests;

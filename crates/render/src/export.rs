@@ -1,8 +1,7 @@
-//! The forms of a report that are made to be passed on. None can be had without saying what to leave out.
+//! The forms of a report that are made to be passed on.
 
 use crate::Origin;
 use perjury_history::Header;
-use perjury_privacy::Filter;
 use perjury_report::report::Report;
 use std::borrow::Cow;
 
@@ -17,20 +16,13 @@ pub struct Export<'r> {
 }
 
 impl<'r> Export<'r> {
-    /// The report on a history with this header, without private text.
-    pub fn of(report: &'r Report, header: &Header) -> Self {
-        Export::through(&Filter::of_header(header), report, header)
-    }
-
-    /// The same without what this filter leaves out.
-    pub fn through(filter: &Filter, report: &'r Report, header: &Header) -> Self {
-        let mut header = header.clone();
-        filter.header(&mut header);
+    /// The report on a history with this header, as they are. `perjury_privacy::Filter::export` makes the one that others may see.
+    pub fn unfiltered(report: &'r Report, header: &Header) -> Self {
         Export {
-            report: filter.report(report),
-            origin: Origin::in_header(&header),
-            setup: crate::setup::Setup::of(&header),
-            driver: crate::library::sources(&header),
+            report: Cow::Borrowed(report),
+            origin: Origin::in_header(header),
+            setup: crate::setup::Setup::of(header),
+            driver: crate::library::sources(header),
         }
     }
 

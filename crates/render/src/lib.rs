@@ -8,7 +8,6 @@
 mod application;
 mod claims;
 mod defects;
-mod deprecated;
 mod explain;
 mod export;
 mod github;
@@ -27,10 +26,6 @@ mod subject;
 mod text;
 mod ticket;
 
-#[expect(deprecated, reason = "programs use them")]
-pub use deprecated::{
-    annotations, jira, junit, junit_from, markdown, markdown_from, sarif, sarif_from, title,
-};
 pub use explain::explain;
 pub use export::Export;
 pub use inert::inert;

@@ -180,7 +180,7 @@ impl ApiError {
         ApiError::new(
             StatusCode::FORBIDDEN,
             "only-shared",
-            "the link that you opened leaves out command lines, the output of programs and private properties",
+            "the link that you opened shows neither the user's data nor command lines, the output of programs or private properties",
             "Ask for a link that includes them, or sign in with a token.",
         )
     }

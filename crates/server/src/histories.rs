@@ -64,6 +64,7 @@ pub(crate) struct Histories {
     parsing: Arc<tokio::sync::Mutex<()>>,
     /// The size from which a history is read a block at a time.
     long_bytes: u64,
+    patience: Duration,
 }
 
 impl Histories {
@@ -72,7 +73,12 @@ impl Histories {
     pub(crate) fn new(long_bytes: u64, patience: Duration) -> Histories {
         let parsing = Arc::default();
         let long = LongHistories::new(Arc::clone(&parsing), patience);
-        Histories { whole: Mutex::default(), long, parsing, long_bytes }
+        Histories { whole: Mutex::default(), long, parsing, long_bytes, patience }
+    }
+
+    /// Another cache with the same limits, for another store.
+    pub(crate) fn emptied(&self) -> Histories {
+        Histories::new(self.long_bytes, self.patience)
     }
 
     /// Where windows of the run's history come from. The index of a long one is made at the first request.
@@ -90,20 +96,20 @@ impl Histories {
         self.at(run).map(|(_, (_, bytes))| bytes >= self.long_bytes)
     }
 
-    /// The history without private text.
+    /// The filtered history of a run that Perjury recorded.
     pub(crate) async fn filtered(
         &self,
         run: &RunDir,
         filter: Filter,
     ) -> Result<Arc<History>, LoadError> {
         let whole = self.get(run).await?;
-        let without = tokio::task::spawn_blocking(move || {
-            filter.history(&whole, &mut drop).map_or(whole, Arc::new)
-        });
+        let without =
+            tokio::task::spawn_blocking(move || filter.history(&whole).map_or(whole, Arc::new));
         without.await.map_err(|error| LoadError::Broken(error.to_string()))
     }
 
-    fn at(&self, run: &RunDir) -> Result<(PathBuf, Stamp), LoadError> {
+    /// Where the history of a run is, and its stamp.
+    pub(crate) fn at(&self, run: &RunDir) -> Result<(PathBuf, Stamp), LoadError> {
         let broken = |e: StoreError| LoadError::Broken(e.to_string());
         let path = run.file("history.jsonl").map_err(broken)?.ok_or(LoadError::Missing)?;
         let bytes = run.history_bytes().map_err(broken)?.ok_or(LoadError::Missing)?;

@@ -22,6 +22,7 @@ mod requests;
 mod routes;
 mod schema;
 mod security;
+mod shared_copies;
 mod webhook;
 
 use access::rate::Rates;
@@ -87,6 +88,7 @@ pub struct AppState {
     metrics: Arc<Metrics>,
     keeping: Arc<RetentionState>,
     judge: Arc<Judge>,
+    shared_copies: Arc<shared_copies::SharedCopies>,
     /// Held while a cluster is looked at: one at a time.
     looking: Arc<tokio::sync::Mutex<()>>,
     /// For how long an uploaded campaign waits for the next word from any of its shards.
@@ -130,6 +132,7 @@ impl AppState {
                 std::env::current_exe().unwrap_or_else(|_| "perjury".into()),
                 UPLOAD_MIB,
             )),
+            shared_copies: Arc::default(),
             looking: Arc::default(),
             shard_timeout: SHARD_TIMEOUT,
             tracker: None,

@@ -253,8 +253,7 @@ export const service = {
   links: (id: string, signal?: AbortSignal) => ask("GET /api/v1/runs/{name}/{time}/share", { of: at(id), signal }),
   unshare: (id: string, link: string) =>
     ask("DELETE /api/v1/runs/{name}/{time}/share/{link}", { of: [...at(id), link] }),
-  upload: (name: string, facts: UploadFacts, file: Blob) =>
-    ask("POST /api/v1/histories", { params: { name, ...facts }, body: file }),
+  upload: (facts: UploadFacts, file: Blob) => ask("POST /api/v1/histories", { params: facts, body: file }),
   session: (signal?: AbortSignal) => ask("GET /api/v1/session", { signal }),
   login: (token: string) => ask("POST /api/v1/session", { body: { token } }),
   logout: () => ask("DELETE /api/v1/session"),
@@ -265,7 +264,7 @@ export type Export = "evidence" | "report.html" | "records.csv";
 
 /** What uploaded files do not say themselves. */
 export type UploadFacts = Partial<
-  Record<"consistency_model" | "config" | "assume" | "role" | "pattern" | "id" | "promise", string>
+  Record<"name" | "consistency_model" | "config" | "assume" | "role" | "pattern" | "id" | "promise", string>
 >;
 
 export const eventsUrl = (id: string | null) => (id === null ? "/api/v1/events" : `/api/v1/runs/${runPath(id)}/events`);

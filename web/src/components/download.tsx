@@ -18,7 +18,7 @@ interface Props {
 
 export function Download({ run, what, params = {}, children }: Props) {
   const made = useAction(async (signal) =>
-    save(await service.evidence(run, what, { ...params, ...privacyParams(run) }, signal)),
+    save(await service.evidence(run, what, { ...privacyParams(run), ...params }, signal)),
   );
   return (
     <>

@@ -16,41 +16,40 @@ export function PrivacyChoice(): JSX.Element {
     choose(id, { redact: redact.includes(what) ? redact.filter((one) => one !== what) : [...redact, what] });
   return (
     <div class="privacy">
+      <details onToggle={(e) => setOpen(e.currentTarget.open)}>
+        <summary>Your records, names and commands: {includesPrivate ? "included" : "hidden"}</summary>
+        {open && <PrivateText fields={detail.private} />}
+      </details>
       <div class="take-tools" role="group" aria-label="Replace by pseudonyms">
         {(isApplication ? ["hosts"] : ["values", "hosts", "keys"]).map((what) => (
           <label key={what}>
             <input type="checkbox" checked={redact.includes(what)} onChange={() => toggle(what)} /> {what}
           </label>
         ))}
-        <span class="quiet">The items that you select are replaced by pseudonyms in tickets and evidence.</span>
+        <span class="quiet">These get pseudonyms even if Perjury generated them, or you include your data.</span>
       </div>
-      {redact.length > 0 && (
-        <p class="quiet">A link would show the run without pseudonyms, so send the evidence file instead.</p>
-      )}
-      {detail.private && (
-        <details onToggle={(e) => setOpen(e.currentTarget.open)}>
-          <summary>Command lines, properties and output: {includesPrivate ? "included" : "left out"}</summary>
-          {open && <PrivateText fields={detail.private} />}
-        </details>
-      )}
+      {redact.length > 0 && <p class="quiet">A link cannot follow this choice, so send the evidence file instead.</p>}
     </div>
   );
 }
 
-/** Shows the private text of a run before it can be included. */
-function PrivateText({ fields }: { fields: string[] }): JSX.Element {
+/** Shows the private text of a run before it can be included. `fields` is absent if it has none. */
+function PrivateText({ fields }: { fields: string[] | null | undefined }): JSX.Element {
   const { id, detail, report } = useRun();
   const { includesPrivate } = privacyOf(id);
   const messages = report?.reason_details.map((reason) => reason.message) ?? [];
-  const lines = [...fields, ...messages];
+  const lines = fields ? [...fields, ...messages] : [];
   return (
     <div class="privacy">
-      <p>
-        Your command lines, your properties and the output of your programs may hold secrets, and are left out. Read
-        them, and the errors among the operations, before you include them.
-      </p>
+      <p>Record values, keys, topics and host names that Perjury did not generate get pseudonyms.</p>
+      {fields && (
+        <p>
+          Your command lines, your properties and the output of your programs may hold secrets, and are left out. Read
+          them, and the errors among the operations, before you include them.
+        </p>
+      )}
       {lines.length > 0 && <pre class="source">{lines.join("\n")}</pre>}
-      {detail.nodes.length > 0 && <NodeLines from={null} to={null} limit={500} />}
+      {fields && detail.nodes.length > 0 && <NodeLines from={null} to={null} limit={500} />}
       <label>
         <input
           type="checkbox"

@@ -33,6 +33,7 @@ const ROLES = {
 };
 
 const FIELDS = [
+  ["name", "Name of the run, which share links show", "uploaded"],
   ["config", "Kafka settings", "acks=1,retention.ms=4000"],
   ["pattern", "Layout of lines", "%t %p %o %s"],
   ["id", "Column or field with the id, if a file is the source", "order_id"],
@@ -72,10 +73,10 @@ export function Upload({ stays = true }: { stays?: boolean }) {
   const [facts, setFacts] = useState<UploadFacts>({});
   const [question, setQuestion] = useState<{ page: string; text: string } | null>(null);
   const send = useAction(async () => {
-    const name =
-      (files[0]?.name ?? "").replace(/\.(jsonl|json|edn|txt|zip|log)$/i, "").replace(/[^\w.-]+/g, "-") || "history";
+    // Not the name of a file: a share link shows the run's name, and files are often named after hosts.
+    const name = facts.name?.trim().replace(/[^\w.-]+/g, "-") || "uploaded";
     const { body, role } = await pack(files);
-    const { id, verdict } = await service.upload(name, { ...facts, role }, body);
+    const { id, verdict } = await service.upload({ ...facts, name, role }, body);
     const page = `/runs/${runPath(id)}`;
     const open = stays && verdict === "unknown" ? (await api.detail(id)).summary : null;
     // The form still has the files, so its fields can answer what the report asks. A bundle's page says whether it was changed.

@@ -4,9 +4,9 @@ import { signal } from "@preact/signals";
 import type { Params } from "../api/client";
 
 export interface Privacy {
-  /** What is replaced by pseudonyms. */
+  /** What gets pseudonyms even if Perjury generated it, or it is included. */
   redact: string[];
-  /** Whether command lines, the output of programs and all properties are included. */
+  /** Whether the user's records and names, command lines, the output of programs and all properties are included. */
   includesPrivate: boolean;
 }
 

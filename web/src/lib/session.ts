@@ -20,6 +20,9 @@ export function may(role: Role): boolean {
   return now.open || (now.role !== null && RANK[now.role] >= RANK[role]);
 }
 
+/** Whether this browser came by a share link. */
+export const isGuest = (): boolean => Boolean(session.value?.only);
+
 /** Whether this browser may look but not act: it came by a share link or with a read token. */
 export const onlyReads = (): boolean =>
   !alone && session.value !== null && !session.value.open && session.value.role === "read";

@@ -95,7 +95,7 @@ function Whole({ known, reload }: { known: KnownFinding; reload: () => void }) {
         {report && <Latest report={report} known={known} />}
         <p>
           <Link href={`/runs/${runPath(last.run)}`}>Open the report of {last.run}</Link> to see its operations and the
-          evidence, or to redact the ticket.
+          evidence, or to include your own data in the ticket.
         </p>
       </Section>
       <Section id="runs" title="Runs that show it">

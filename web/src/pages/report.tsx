@@ -29,6 +29,7 @@ import { isOfApplication } from "../lib/application";
 import { isOfSides } from "../lib/sides";
 import { lookOf } from "../lib/ledger";
 import { observations, step } from "../lib/report";
+import { isGuest } from "../lib/session";
 import { fold, open, place, reveal } from "../lib/state";
 import { useFetch } from "../lib/use-fetch";
 
@@ -117,7 +118,7 @@ export function ReportPage({ id }: { id: string }) {
       id: "ledger",
       title: isApplication ? "Ledger of one trial" : "Ledger",
       tools: !alone && report.ledger.lost + report.ledger.duplicated > 0 && (
-        <Download run={id} what="records.csv">
+        <Download run={id} what="records.csv" params={isGuest() ? {} : { include_private: "true" }}>
           Lost and duplicated records (CSV)
         </Download>
       ),

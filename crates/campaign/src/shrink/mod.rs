@@ -199,7 +199,7 @@ impl Shrink {
         trial.took_ms = Span(took).millis();
         let mut header = dir.header().ok().flatten().unwrap_or_default();
         // Everybody who may see campaigns sees the command.
-        perjury_privacy::Filter::of(&header, &header["plan"]).plan(&mut header["plan"]);
+        perjury_privacy::Filter::for_team(&header, &header["plan"]).plan(&mut header["plan"]);
         trial.command = header["plan"]["command"]
             .as_str()
             .filter(|text| !text.contains(perjury_privacy::LEFT_OUT))

@@ -187,7 +187,8 @@ fn a_broker_that_refuses_a_retry_answers_for_the_copies_of_its_client() {
 #[test]
 fn a_ticket_asks_for_a_fix_only_if_the_party_is_proved() {
     let ticket = |name| {
-        perjury_render::Export::of(&Recorded::named(name).report, &Default::default()).markdown()
+        perjury_render::Export::unfiltered(&Recorded::named(name).report, &Default::default())
+            .markdown()
     };
     let (proved, probable) = (ticket("ack-before-replication"), ticket("sequence-table-lost"));
     assert!(proved.contains("**Remedy:** The broker needs a fix."), "{proved}");

@@ -31,13 +31,3 @@ pub mod linearizable {
         recognise,
     };
 }
-
-/// Renders a report.
-#[deprecated(since = "0.3.0", note = "use `perjury_render`, and `perjury_checker::explain`")]
-pub mod render {
-    pub use crate::explain::explain;
-    pub use perjury_render::{
-        Origin, annotations, figures, inert, jira, junit, junit_from, kcat, markdown,
-        markdown_from, sarif, sarif_from, signature, text, title,
-    };
-}

@@ -148,7 +148,7 @@ fn the_terminal_text_is_what_was_read_aloud() {
 fn a_ticket_fits_on_one_screen() {
     for case in support::corpus() {
         let report = case.judged().1;
-        let markdown = render::Export::of(&report, &Default::default()).markdown();
+        let markdown = render::Export::unfiltered(&report, &Default::default()).markdown();
         // Trackers draw the diagram in place of its lines.
         let mut diagram = markdown.lines().skip_while(|line| *line != "```mermaid");
         let drawn = diagram.position(str::is_empty).map_or(0, |lines| lines + 1);
@@ -166,10 +166,10 @@ fn junit_and_sarif_count_the_violations() {
     for case in support::corpus() {
         let report = case.judged().1;
         let violated = report.violations().count();
-        let junit = render::Export::of(&report, &Default::default()).junit();
+        let junit = render::Export::unfiltered(&report, &Default::default()).junit();
         assert_eq!(junit.matches("<failure ").count(), violated, "{}", case.name);
         let sarif: serde_json::Value =
-            serde_json::from_str(&render::Export::of(&report, &Default::default()).sarif())
+            serde_json::from_str(&render::Export::unfiltered(&report, &Default::default()).sarif())
                 .expect("SARIF is JSON");
         let results = sarif["runs"][0]["results"].as_array().expect("results");
         let errors = results.iter().filter(|r| r["level"] == "error").count();
@@ -189,7 +189,7 @@ fn junit_and_sarif_count_the_violations() {
 fn junit_escapes_markup_and_drops_what_xml_cannot_hold() {
     let report = support::corpus()[0].judged().1;
     let suite = Some("<a b=\"&\">\u{1b}\u{ffff}".to_owned());
-    let mut export = render::Export::of(&report, &Default::default());
+    let mut export = render::Export::unfiltered(&report, &Default::default());
     export.origin.suite = suite;
     let junit = export.junit();
     assert!(junit.contains("name=\"&lt;a b=&quot;&amp;&quot;&gt; \u{fffd}\""), "{junit}");

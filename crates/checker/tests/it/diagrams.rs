@@ -201,7 +201,8 @@ fn every_diagram_of_the_corpus_is_whole_and_says_what_went_wrong() {
 #[test]
 fn a_ticket_draws_the_same_diagram_and_that_of_an_older_report_its_chain() {
     let mut report = ended(&["ok", "ok"], &[1]);
-    let ticket = |report: &Report| render::Export::of(report, &Default::default()).markdown();
+    let ticket =
+        |report: &Report| render::Export::unfiltered(report, &Default::default()).markdown();
     let text = ticket(&report);
     assert!(text.contains("participant L2 as t-0"), "{text}");
     assert!(text.contains("L1-->>L2: ❌ abort marker (inferred)"), "{text}");

@@ -14,7 +14,7 @@ fn reports() -> impl Iterator<Item = (String, Report)> {
 
 /// The ticket without its escapes.
 fn ticket(report: &Report) -> String {
-    let mut export = render::Export::of(report, &Default::default());
+    let mut export = render::Export::unfiltered(report, &Default::default());
     export.origin.bundle = Some("e.zip".into());
     let text = export.markdown().replace('\\', "");
     let entities = [("&lt;", "<"), ("&gt;", ">"), ("&amp;", "&")];
@@ -45,7 +45,7 @@ fn a_ticket_starts_with_the_answer_and_tells_the_first_finding() {
             assert_eq!(render::signature(&report), Some(finding.signature.as_str()), "{name}");
         } else if lost > 0 {
             allowed_losses += 1;
-            let title = render::Export::of(&report, &Default::default()).title();
+            let title = render::Export::unfiltered(&report, &Default::default()).title();
             assert!(title.starts_with(&format!("{lost} acknowledged record")), "{name}: {title}");
         }
     }
@@ -117,12 +117,12 @@ fn harmless_observations_are_not_presented_as_anomalies() {
     let mut observations = 0;
     for (case, report) in reports() {
         let sarif: serde_json::Value =
-            serde_json::from_str(&render::Export::of(&report, &Default::default()).sarif())
+            serde_json::from_str(&render::Export::unfiltered(&report, &Default::default()).sarif())
                 .unwrap();
         for (name, _) in report.anomalies.iter().filter(|(_, a)| a.harmless && a.violations == 0) {
             observations += 1;
             assert!(
-                !render::Export::of(&report, &Default::default())
+                !render::Export::unfiltered(&report, &Default::default())
                     .annotations()
                     .contains(&format!("title={name} ")),
                 "{case}"

@@ -52,9 +52,9 @@ fn texts(report: &Report, history: &History) -> [String; 5] {
     [
         explained,
         render::text(report),
-        render::Export::of(report, &Default::default()).markdown(),
-        render::Export::of(report, &Default::default()).jira(),
-        render::Export::of(report, &Default::default()).junit(),
+        render::Export::unfiltered(report, &Default::default()).markdown(),
+        render::Export::unfiltered(report, &Default::default()).jira(),
+        render::Export::unfiltered(report, &Default::default()).junit(),
     ]
 }
 

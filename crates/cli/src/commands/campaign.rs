@@ -29,7 +29,7 @@ use perjury_checker::Verdict;
 use perjury_checker::ledger::Fates;
 use perjury_history::Header;
 use perjury_privacy::Filter;
-use perjury_render::{Export, Origin, junit_of_all};
+use perjury_render::{Origin, junit_of_all};
 use perjury_run::{Clusters, warnings};
 use perjury_store::{Index, Run, Store};
 use serde_json::{Value, json};
@@ -301,18 +301,12 @@ pub(super) fn junit(store: &Store, campaign: &Campaign) -> String {
     let lacking = campaign.missing_shards().or(campaign.problem.clone());
     let lacking = lacking.map(|why| (None, Origin { suite: Some(why), ..Origin::default() }));
     let runs = campaign.runs.iter().map(|run| {
-        let origin =
+        let mut origin =
             Origin { suite: Some(run.summary.clone()), run: run.run.clone(), ..Origin::default() };
         let export = stored(store, run).and_then(|Run { report, header, plan, .. }| {
             let filter = Filter::of(&header.unwrap_or_default(), &plan.unwrap_or_default());
-            Some(
-                Export::through(
-                    &filter,
-                    &serde_json::from_value(report?).ok()?,
-                    &Header::default(),
-                )
-                .into_owned(),
-            )
+            origin.suite = Some(filter.text(&run.summary).into());
+            Some(filter.export(&serde_json::from_value(report?).ok()?, &Header::default()))
         });
         (export, origin)
     });

@@ -11,7 +11,7 @@ use crate::exit::usage;
 use crate::fail_on::FailOn;
 use crate::known::KnownArgs;
 use crate::memory::MemoryArgs;
-use crate::output::{self, Output};
+use crate::output::{self, About, Output};
 use crate::reading::{ReadingArgs, SidesArgs};
 use crate::summary::Next;
 use crate::{progress, spark, stores};
@@ -23,6 +23,7 @@ use perjury_checker::{Options, Report, damaged_records};
 use perjury_history::formats::Reading;
 use perjury_history::{Claim, Header, History};
 use perjury_intake::Pieces;
+use perjury_privacy::Audience;
 use perjury_run::{
     CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
 };
@@ -73,6 +74,9 @@ pub(crate) struct Args {
     /// Format of the report.
     #[arg(short, long, default_value = "text")]
     output: Output,
+    /// Keep your record values, keys, topics, host names and private text in the formats other than text and json.
+    #[arg(long)]
+    include_private: bool,
     /// Print a detailed report before the summary: what was promised, what happened event by event, and the usual causes.
     #[arg(long, conflicts_with = "output")]
     explain: bool,
@@ -275,21 +279,20 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             read: began,
             checked: Instant::now(),
             unkept: None,
+            rows: None,
         }
     } else if let Some(checked) = in_shards(args, &reading, (&check_config, means), quiet)? {
         checked
     } else {
         whole(args, (&given, &reading), &mut check_config, quiet)?
     };
-    let Checked { report, header, given, path, read, checked, unkept } = checked;
+    let Checked { report, header, given, path, read, checked, unkept, rows } = checked;
     let timings = serde_json::json!({"read_ms": (read - began).as_millis(), "check_ms": (checked - read).as_millis()});
-    output::print(
-        args.output,
-        &report,
-        (&path, Some(&header)),
-        &next(args, &given, &check_config),
-        timings,
-    )?;
+    let check: &dyn Fn(&History) -> Report = &|history| check_config.check(history);
+    let audience = if args.include_private { Audience::Trusted } else { Audience::Public };
+    let rows = rows.map(|history| (history, check));
+    let about = About { path: &path, header: Some(&header), rows, audience };
+    output::print(args.output, &report, about, &next(args, &given, &check_config), timings)?;
     unkept.map_or(Ok(()), Err)?;
     let known = known.map_or_else(|| args.known.read(), Ok)?;
     Ok(args.fail_on.code(&report, &known, &subject(&header, &given)))
@@ -312,6 +315,8 @@ struct Checked {
     checked: Instant,
     /// Why `--keep` failed.
     unkept: Option<anyhow::Error>,
+    /// The history, if all of it was read at once.
+    rows: Option<&'static History>,
 }
 
 /// Checks a few topic-partitions at a time, if that is called for and possible.
@@ -322,6 +327,7 @@ fn in_shards(
     quiet: bool,
 ) -> Result<Option<Checked>> {
     let needs_events = args.explain
+        || args.output.is_export() && !args.include_private
         || args.csv.is_some()
         || args.keep.is_some()
         || args.exchange
@@ -355,7 +361,7 @@ fn in_shards(
         let checked = Instant::now();
         note_options(&header);
         let (given, path) = (args.paths[0].clone(), pieces.path);
-        Ok(Some(Checked { report, header, given, path, read, checked, unkept: None }))
+        Ok(Some(Checked { report, header, given, path, read, checked, unkept: None, rows: None }))
     })?;
     if let Some((run, checked)) = run.as_ref().zip(checked.as_ref()) {
         progress::during("saving", quiet, || save(run, 0, &checked.report))?;
@@ -436,8 +442,8 @@ fn whole(
     report.number_from(history.first());
     let header = history.header.clone();
     // The process exits soon, which is quicker than freeing every record, especially on disk.
-    std::mem::forget(history);
-    Ok(Checked { report, header, given: paths[0].clone(), path, read, checked, unkept })
+    let rows = Some(&*Box::leak(Box::new(history)));
+    Ok(Checked { report, header, given: paths[0].clone(), path, read, checked, unkept, rows })
 }
 
 /// Refuses a history that contradicts the options.

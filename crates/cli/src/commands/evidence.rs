@@ -7,8 +7,8 @@ use crate::stores;
 use anyhow::{Context, Result};
 use perjury_evidence::ticket::{Ticket, Tracker};
 use perjury_evidence::{
-    EvidenceError, EvidenceOptions, MASKED_VALUE, Redaction, SecretKey, Source, bundle,
-    records_csv, report_page,
+    Audience, Bundle, EvidenceError, EvidenceOptions, MASKED_VALUE, Redaction, SecretKey, Source,
+    bundle, records_csv, report_page,
 };
 use perjury_store::{RunId, Store};
 use serde_json::json;
@@ -43,10 +43,11 @@ pub(crate) struct EvidenceArgs {
     /// Finding or anomaly to show, such as lost-write, or lost-write:2 for its second case [default: the worst one].
     #[arg(long)]
     anomaly: Option<String>,
-    /// What to replace with pseudonyms, comma-separated: values, hosts, keys. Recognised secrets are always removed.
+    /// Also replace these with pseudonyms if Perjury generated them or you include them, comma-separated: values, hosts, keys.
     #[arg(long, default_value = "")]
     redact: Redaction,
-    /// Include your command lines, your programs' output and all properties, which may contain secrets. Perjury shows them and asks first.
+    /// Include your record values, keys, topics and host names, which otherwise become pseudonyms. Also include your command lines, your
+    /// programs' output and all properties, which may contain secrets: Perjury shows those and asks first.
     #[arg(long, alias = "include-application")]
     include_private: bool,
     /// Include the private data of --include-private without showing it or asking.
@@ -76,7 +77,7 @@ impl EvidenceArgs {
         let wanted = EvidenceOptions {
             anomaly: self.anomaly.clone(),
             redaction: self.redact,
-            include_private: self.include_private,
+            audience: if self.include_private { Audience::Trusted } else { Audience::Public },
         };
         let key = self.sign.as_deref().map(key).transpose()?;
         Ok((source, wanted, key))
@@ -144,6 +145,16 @@ pub(super) fn mended(error: EvidenceError) -> anyhow::Error {
     }
 }
 
+/// Says what the recipient will miss, unless the user asked for that.
+pub(super) fn note_pseudonyms(made: &Bundle, wanted: &EvidenceOptions, quiet: bool) {
+    if !quiet && wanted.redaction.is_none() && !made.manifest.redacted.is_empty() {
+        output::to_stderr(&format!(
+            "note    your data has pseudonyms ({}); --include-private includes the originals",
+            made.manifest.redacted.join(", ")
+        ));
+    }
+}
+
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let (source, wanted, key) = args.what.read()?;
     if let Some(tracker) = args.ticket_for {
@@ -179,6 +190,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
                 "note    this run has {faults} faults; `perjury shrink --rerun` looks for a run with fewer faults"
             ));
         }
+        note_pseudonyms(&made, &wanted, quiet);
         (made.bytes, made.file_name)
     };
     let out = args.out.clone().unwrap_or_else(|| name.into());

@@ -7,7 +7,7 @@ use crate::exit::usage;
 use crate::{output, progress, stores};
 use anyhow::{Context, Result, anyhow};
 use perjury_campaign::audit::Scorecard;
-use perjury_evidence::{EvidenceOptions, Source, page_with, report_page};
+use perjury_evidence::{Audience, EvidenceOptions, Source, page_with, report_page};
 use perjury_store::{EvidenceState, RunDir, Store, write_whole};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -45,7 +45,8 @@ fn page_of_run(args: &Args, quiet: bool) -> Result<PathBuf> {
     let page = run.path().join(PAGE);
     let write = || -> Result<()> {
         let source = Source::run(&store, run.id())?;
-        let (html, _) = report_page(source, &EvidenceOptions::default(), None)?;
+        let wanted = EvidenceOptions { audience: Audience::Team, ..EvidenceOptions::default() };
+        let (html, _) = report_page(source, &wanted, None)?;
         Ok(write_whole(&page, html.as_bytes())?)
     };
     progress::during("preparing the report", quiet, write)
@@ -67,7 +68,9 @@ fn page_of_audit(audit: &StoredAudit) -> Result<PathBuf> {
 fn page_of_bundle(path: &Path) -> Result<PathBuf> {
     let page = std::path::absolute(path)?.with_added_extension("html");
     let source = Source::history(path).map_err(mended)?;
-    let (html, _) = report_page(source, &EvidenceOptions::default(), None).map_err(mended)?;
+    // Its sender has decided what it shows.
+    let wanted = EvidenceOptions { audience: Audience::Trusted, ..EvidenceOptions::default() };
+    let (html, _) = report_page(source, &wanted, None).map_err(mended)?;
     evidence::write(&page, html.as_bytes())?;
     Ok(page)
 }

@@ -7,15 +7,16 @@ use crate::consent;
 use crate::exit::usage;
 use crate::fail_on::FailOn;
 use crate::known::KnownArgs;
-use crate::output::{self, Output};
+use crate::output::{self, About, Output};
 use crate::progress::Meter;
 use crate::signals;
 use crate::stores;
 use crate::summary::Next;
 use anyhow::Result;
 use perjury_campaign::calibrate::{Calibrations, power};
-use perjury_checker::Report;
+use perjury_checker::{CheckArguments, Report};
 use perjury_cluster::undo;
+use perjury_history::History;
 use perjury_run::{
     Access, Author, CheckConfig, Clusters, Console, Finished, NAMED_RUNS, NamedRun, Rounds,
     RunError, RunPlan, Settings, Stop, warnings,
@@ -356,7 +357,14 @@ impl Job<'_> {
         }
         let mut next = Next::of_run(dir.path(), self.explain);
         next.extend(Next::of_crash_point(dir.path(), &report));
-        output::print(self.output, &report, (&dir.history_path(), None), &next, timings)?;
+        // An application's names are in its rows.
+        let needs_rows = self.output.is_export() && report.is_of_application();
+        let rows = needs_rows.then(|| check::read(&[dir.path().to_owned()], None)).transpose()?;
+        let (path, judged) =
+            (dir.history_path(), CheckArguments::of(&serde_json::json!(report.contract)));
+        let check: &dyn Fn(&History) -> Report = &|history| judged.check(history);
+        let about = About { rows: rows.as_ref().map(|(all, _)| (all, check)), ..About::at(&path) };
+        output::print(self.output, &report, about, &next, timings)?;
         if let Some(why) = unsaved {
             output::to_stderr(&format!("perjury: the report above was not saved: {why}"));
         }

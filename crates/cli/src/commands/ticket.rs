@@ -1,12 +1,10 @@
 //! `perjury ticket`: the report of a run in a bug tracker.
 
-use crate::commands::evidence::{EvidenceArgs, mended, write};
+use crate::commands::evidence::{EvidenceArgs, mended, note_pseudonyms, write};
 use crate::exit::{self, usage};
 use crate::output;
 use anyhow::{Context, Result, bail};
-use perjury_evidence::ticket::{
-    Body, Field, Request, Target, Ticket, Tracker, is_allowed, signature,
-};
+use perjury_evidence::ticket::{Body, Field, Request, Target, Ticket, Tracker, is_allowed};
 use perjury_evidence::{Bundle, bundle, https};
 use perjury_store::Triages;
 use serde_json::Value;
@@ -84,7 +82,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let made = bundle(source, &wanted, key.as_ref()).map_err(mended)?;
     let subject = if is_allowed(&made) { subject.allowing() } else { subject };
     let triages = args.what.store()?.map(|store| Triages::of(&store));
-    let signature = signature(&made);
+    let signature = made.signature.clone();
     let finding = triages.as_ref().zip(signature.as_deref());
     if let Some((triages, signature)) = finding.filter(|_| !args.again)
         && let Some(url) = triages.ticket(&subject, signature)?
@@ -97,6 +95,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         }
         return Ok(ExitCode::from(exit::VALID));
     }
+    note_pseudonyms(&made, &wanted, quiet);
     let mut ticket = Ticket::new(args.tracker, &made);
     ticket.body.extend(args.link.iter().map(|link| format!("\nThe whole report: {link}\n")));
     let create = target.create(&ticket);

@@ -86,8 +86,11 @@ pub(super) fn of_bundle(path: &Path) -> Result<Option<RunEvidence>> {
 
 /// The result in capitals, and its exit code.
 fn conclusion(found: &Verification) -> (&'static str, u8) {
-    if found.is_verified() {
+    if found.is_verified() && found.same_checker {
         ("VERIFIED", exit::VALID)
+    } else if found.is_verified() {
+        // Anybody can claim another version, and then write any text beside a true verdict.
+        ("INTACT, VERDICT CONFIRMED, TEXT NOT COMPARED", exit::VALID)
     } else if found.is_intact() {
         ("INTACT, VERDICT NOT CONFIRMED", exit::UNKNOWN)
     } else {
@@ -131,7 +134,7 @@ fn text(found: &Verification) -> String {
         let tool = printable(&found.tool);
         let more =
             if found.differences.is_empty() { "." } else { ". This version judges differently:" };
-        lines.push(format!("Made with another version of the checker, {tool}, so the wording of the report was not compared{more}"));
+        lines.push(format!("Made with another version of the checker, {tool}, so its texts may say anything; `perjury open FILE` writes them anew{more}"));
         let differences = found.differences.iter();
         lines.extend(
             differences.map(|d| format!("  {}: {}", printable(&d.member), printable(&d.what))),

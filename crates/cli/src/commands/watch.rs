@@ -125,7 +125,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     output::print(
         args.output,
         &report,
-        (&dir.history_path(), None),
+        output::About::at(&dir.history_path()),
         &Vec::from_iter(next),
         timings,
     )?;

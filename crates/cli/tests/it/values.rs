@@ -38,13 +38,13 @@ fn no_output_commands_a_workflow_or_a_terminal() {
     let unruly = format!("\x1b[31m\u{9b}\r\n##[error]{}", " ::error::x".repeat(12));
     write(&paths[0], &format!("{unruly}-0"), &[0, 1, 2].map(|n| format!("{n}{unruly}")));
     let forms = ["json", "markdown", "jira", "junit", "sarif"]
-        .map(|form| vec!["check", path, "--output", form]);
+        .map(|form| vec!["check", path, "--output", form, "--include-private"]);
     let others = [
         vec!["check", path, "--explain", "--keep", "a", "--store", store],
         vec!["shrink", path],
         vec!["runs", "--store", store],
         vec!["findings", "--store", store, "--json"],
-        vec!["evidence", path, "-o", bundle],
+        vec!["evidence", path, "-o", bundle, "--include-private"],
         vec!["verify", bundle],
     ];
     for args in forms.iter().chain(&others) {
@@ -76,8 +76,10 @@ fn large_records_make_evidence_and_a_short_ticket() {
     let values: Vec<String> = (0..200).map(|n| format!("{n:010000}")).collect();
     write(&paths[0], "orders-0", &values);
     let tracker = ["--tracker", "github", "--url", "http://127.0.0.1:9", "--project", "a/b"];
-    let ticket = [&["ticket", path, "--dry-run"][..], &tracker].concat();
-    for args in [vec!["evidence", path, "-o", bundle], vec!["verify", bundle], ticket] {
+    let ticket = [&["ticket", path, "--dry-run", "--include-private"][..], &tracker].concat();
+    for args in
+        [vec!["evidence", path, "-o", bundle, "--include-private"], vec!["verify", bundle], ticket]
+    {
         let output = perjury(&args);
         assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
         assert!(output.stdout.len() < 10_000, "{}", stdout(&output));

@@ -4,8 +4,8 @@
 use crate::support;
 use perjury_checker::{Options, Report, check};
 use perjury_evidence::{
-    EvidenceOptions, OpenedBundle, Outcome, PAGE_BYTES_MAX, Rechecked, Redaction, SecretKey,
-    Source, Verification, bundle, report_page, verify,
+    Audience, EvidenceOptions, OpenedBundle, Outcome, PAGE_BYTES_MAX, Rechecked, Redaction,
+    SecretKey, Source, Verification, bundle, report_page, verify,
 };
 use perjury_history::jsonl::{self, ReadOptions};
 
@@ -13,6 +13,10 @@ fn verified(file: &[u8], name: &str) -> Verification {
     let verification = verify(file, name, None).unwrap();
     assert!(verification.is_verified(), "{name}: {:#?}", verification.breaches);
     verification
+}
+
+fn trusted(redaction: Redaction) -> EvidenceOptions {
+    EvidenceOptions { redaction, audience: Audience::Trusted, anomaly: None }
 }
 
 fn all() -> Redaction {
@@ -52,7 +56,7 @@ fn a_bundle_of_a_run_has_everything_and_is_verified() {
     }
     let text = |name: &str| String::from_utf8(open.content(name).unwrap()).unwrap();
     assert!(!text("logs/node-1.log").contains("long after"), "only two seconds round the anomaly");
-    assert!(text("reproduce.txt").contains("kcat -b $B -C -t payments.eu -p 0 -o 1 -c 1"));
+    assert!(text("reproduce.txt").contains("kcat -b $B -C -t topic-a -p 0 -o 1 -c 1"));
     assert_eq!(text("seed.txt"), "7\n");
     assert_eq!(open.plan().unwrap()["seed"], 7);
     let (_again, again) = support::run_source();
@@ -100,7 +104,9 @@ fn contained_history(open: &OpenedBundle) -> String {
 #[test]
 fn redaction_takes_every_original_out_and_keeps_the_verdict() {
     let (_dir, source) = support::run_source();
-    let plain = bundle(source, &EvidenceOptions::default(), None).unwrap();
+    let plain = bundle(source, &trusted(Redaction::default()), None).unwrap();
+    let (_dir, source) = support::run_source();
+    let usual = bundle(source, &EvidenceOptions::default(), None).unwrap();
     let (_dir, source) = support::run_source();
     let made =
         bundle(source, &EvidenceOptions { redaction: all(), ..EvidenceOptions::default() }, None)
@@ -126,6 +132,7 @@ fn redaction_takes_every_original_out_and_keeps_the_verdict() {
         assert!(before.iter().any(|(_, o)| *o == original), "{original} is in the plain bundle");
     }
     assert_eq!(originals(&made.bytes), []);
+    assert_eq!(originals(&usual.bytes), []);
 }
 
 #[test]
@@ -157,11 +164,13 @@ fn invalid_histories_of_every_anomaly_are_proved_plain_and_redacted() {
         let report = check(&history, &Options::default());
         let expected = Outcome::of(&report);
         let fates = |report: &Report| report.ledger.as_ref().map(|ledger| ledger.fates);
-        for redaction in [Redaction::default(), all()] {
+        let signatures = |report: &Report| {
+            Vec::from_iter(report.findings.iter().map(|one| one.signature.clone()))
+        };
+        for wanted in [trusted(Redaction::default()), EvidenceOptions::default()] {
             let source = Source::history(&path).unwrap();
-            let made =
-                bundle(source, &EvidenceOptions { redaction, ..EvidenceOptions::default() }, None)
-                    .unwrap_or_else(|e| panic!("{name}: {e}"));
+            let made = bundle(source, &wanted, None).unwrap_or_else(|e| panic!("{name}: {e}"));
+            assert_eq!(signatures(&made.report), signatures(&report), "{name}");
             assert_eq!(made.manifest.outcome, expected, "{name}");
             assert_eq!(fates(&made.report), fates(&report), "{name}");
             let found = verify(&made.bytes, "x.zip", None).unwrap();
@@ -169,7 +178,7 @@ fn invalid_histories_of_every_anomaly_are_proved_plain_and_redacted() {
             assert_eq!(found.found.as_ref(), Some(&expected), "{name}");
             let open = OpenedBundle::open(made.bytes, "x.zip").unwrap();
             assert!(open.names().any(|n| n == "shrunk.jsonl"), "{name} is not shrunk");
-            if redaction.is_none() {
+            if wanted.audience == Audience::Trusted {
                 assert_eq!(open.history().unwrap(), text, "{name}: the same bytes");
             }
         }

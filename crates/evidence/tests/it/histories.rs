@@ -1,7 +1,9 @@
 //! Evidence of histories that are large, or hold records in unusual places.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
-use perjury_evidence::{Bundle, EvidenceOptions, OpenedBundle, Rechecked, Source, bundle, verify};
+use perjury_evidence::{
+    Audience, Bundle, EvidenceOptions, OpenedBundle, Rechecked, Source, bundle, verify,
+};
 use serde_json::{Value, json};
 
 /// An operation that ended ok: its function, its argument and its result.
@@ -26,7 +28,7 @@ fn log(values: &[Value], lost: Option<usize>) -> Vec<Op> {
     all().map(|(offset, value)| send(offset, value)).chain(kept.chunks(10).map(poll)).collect()
 }
 
-/// The verified bundle of these operations.
+/// The verified bundle of these operations, in which only what is asked for has pseudonyms.
 fn bundled(ops: &[Op], redaction: &str) -> Bundle {
     let config = json!({"acks": "all", "idempotence": true, "replication_factor": 3,
         "min_insync_replicas": 2, "unclean_leader_election": false});
@@ -42,8 +44,8 @@ fn bundled(ops: &[Op], redaction: &str) -> Bundle {
     let path = dir.path().join("history.jsonl");
     std::fs::write(&path, lines.iter().map(|line| format!("{line}\n")).collect::<String>())
         .unwrap();
-    let wanted =
-        EvidenceOptions { redaction: redaction.parse().unwrap(), ..EvidenceOptions::default() };
+    let (redaction, audience) = (redaction.parse().unwrap(), Audience::Trusted);
+    let wanted = EvidenceOptions { redaction, audience, anomaly: None };
     let made = bundle(Source::history(&path).unwrap(), &wanted, None).unwrap();
     let found = verify(&made.bytes, "x.zip", None).unwrap();
     assert!(found.is_verified(), "{found:#?}");

@@ -103,9 +103,8 @@ struct OneRun {
 #[utoipa::path(get, path = "/runs/{name}/{time}/events", tag = "campaigns", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 200, description = "events progress and state", content_type = "text/event-stream")))]
 pub(crate) async fn of_run(
-    State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
-    InSharedRun { run, filter }: InSharedRun,
+    InSharedRun { run, state, filter, .. }: InSharedRun,
 ) -> Result<Events, ApiError> {
     let place = state.stream(&caller)?;
     let watched = Some(Watched { tail: Tail::of(&run), dir: run });

@@ -4,14 +4,14 @@ use crate::AppState;
 use crate::access::Caller;
 use crate::error::ApiError;
 use crate::judge::{Scratch, Task};
-use crate::routes::params::{InRun, InSharedRun, QueryParams, given};
+use crate::routes::params::{InRun, InSharedRun, QueryParams, filter_of, given};
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use perjury_checker::Report;
 use perjury_evidence::ticket::Tracker;
-use perjury_evidence::{OpenedBundle, Redaction, bundle_name};
+use perjury_evidence::{OpenedBundle, Redaction, bundle_name, public_id};
 use perjury_history::{Header, jsonl};
 use perjury_privacy::Filter;
 use perjury_render::Export;
@@ -23,14 +23,14 @@ use std::sync::Arc;
 use utoipa::IntoParams;
 
 /// What the evidence shows and hides.
-#[derive(Debug, Deserialize, IntoParams)]
+#[derive(Debug, Default, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct EvidenceQuery {
     /// The anomaly to show, by name; `lost-write:2` is its second case. The worst one when absent.
     anomaly: Option<String>,
-    /// What to redact, separated by commas: values, hosts, keys.
+    /// What gets pseudonyms even if Perjury generated it or it is included, separated by commas: values, hosts, keys.
     redact: Option<String>,
-    /// Whether to include the user's command lines, their programs' output and all properties, which may hold secrets.
+    /// Whether to include the user's records and names, command lines, programs' output and all properties, which may hold secrets.
     include_private: Option<bool>,
     /// Deprecated: use `include_private`.
     include_application: Option<bool>,
@@ -45,7 +45,7 @@ fn includes(caller: &Caller, asked: Option<bool>) -> Result<bool, ApiError> {
 }
 
 /// Creates one file of evidence, and returns its name and its bytes.
-async fn made(
+pub(crate) async fn made(
     state: &AppState,
     caller: &Caller,
     run: &RunDir,
@@ -68,9 +68,9 @@ async fn exported(
     command: Vec<String>,
 ) -> Result<(String, Scratch), ApiError> {
     let redact = given(query.redact).unwrap_or_default();
-    redact
-        .parse::<Redaction>()
-        .map_err(|e| ApiError::bad_request(e.to_string(), "Omit redact to redact only secrets."))?;
+    redact.parse::<Redaction>().map_err(|e| {
+        ApiError::bad_request(e.to_string(), "Omit redact to hide only what is the user's.")
+    })?;
     let (id, anomaly) = (run.id().to_string(), given(query.anomaly));
     let anomaly = anomaly.map(|name| format!("--anomaly={name}"));
     let redact = format!("--redact={redact}");
@@ -117,7 +117,7 @@ pub(crate) async fn report(
     QueryParams(query): QueryParams<EvidenceQuery>,
 ) -> Result<Response, ApiError> {
     let (_, bytes) = made(&state, &caller, &run, query, Some("report.html")).await?;
-    Ok(saved(bytes, "text/html; charset=utf-8", &format!("{}.html", run.id())))
+    Ok(saved(bytes, "text/html; charset=utf-8", &format!("{}.html", shown_id(&state, &run)?)))
 }
 
 /// Every lost or duplicated record, as a table that is safe to open in a spreadsheet.
@@ -130,7 +130,13 @@ pub(crate) async fn records(
     QueryParams(query): QueryParams<EvidenceQuery>,
 ) -> Result<Response, ApiError> {
     let (_, bytes) = made(&state, &caller, &run, query, Some("records.csv")).await?;
-    Ok(saved(bytes, "text/csv; charset=utf-8", &format!("{}.csv", run.id())))
+    Ok(saved(bytes, "text/csv; charset=utf-8", &format!("{}.csv", shown_id(&state, &run)?)))
+}
+
+/// The run as the name of a file that is passed on.
+fn shown_id(state: &AppState, run: &RunDir) -> Result<String, ApiError> {
+    let id = run.id();
+    Ok(public_id(&filter_of(&state.store.run_dir(id)?)?, id.name(), id.time()))
 }
 
 /// Everything is saved and not opened: nothing that a broker wrote becomes a page of this server.
@@ -155,9 +161,9 @@ pub(crate) struct TicketQuery {
     /// A finding's signature or an anomaly. The ticket is then the one that a POST would file, without its link to this server, and
     /// the default flavor is that of the server's tracker.
     anomaly: Option<String>,
-    /// What to redact, separated by commas: values, hosts, keys.
+    /// What gets pseudonyms even if Perjury generated it or it is included, separated by commas: values, hosts, keys.
     redact: Option<String>,
-    /// Whether to include the user's command lines, their programs' output and all properties, which may hold secrets.
+    /// Whether to include the user's records and names, command lines, programs' output and all properties, which may hold secrets.
     include_private: Option<bool>,
     /// Deprecated: use `include_private`.
     include_application: Option<bool>,
@@ -219,11 +225,8 @@ pub(crate) async fn file_ticket(
     // Only the browser knows under which address this server is reached.
     let origin = headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin = origin.filter(|origin| origin.starts_with("http") && !origin.contains('['));
-    let hides_hosts = query
-        .redact
-        .as_deref()
-        .and_then(|all| all.parse::<Redaction>().ok())
-        .is_some_and(|all| all.hosts);
+    let hides_hosts = query.include_private.or(query.include_application) != Some(true)
+        || query.redact.as_deref().is_some_and(|all| all.contains("hosts"));
     command.extend(
         origin.filter(|_| !hides_hosts).map(|origin| format!("--link={origin}/runs/{}", run.id())),
     );
@@ -266,25 +269,19 @@ async fn drawn(
         let query = EvidenceQuery { anomaly, redact, include_private, include_application };
         return preview(state, caller, run, query, flavor.as_deref()).await;
     }
-    let (checked, header) = match given(redact) {
-        None => stored(state, caller, run).await?,
-        redact => {
-            redacted(
-                state,
-                caller,
-                run,
-                EvidenceQuery { anomaly: None, redact, include_private, include_application },
-            )
-            .await?
-        }
+    let (redact, id) = (given(redact), run.id());
+    let filter = match includes(caller, include_private.or(include_application))? {
+        true => Filter::including_private(),
+        false => filter_of(&state.store.run_dir(id)?)?,
     };
-    let mut export = match includes(caller, include_private.or(include_application))? {
-        true => Export::through(&Filter::including_private(), &checked, &header),
-        false => Export::of(&checked, &header),
+    let (mut export, shown, attachment) = if redact.is_some() || filter.needs_rows() {
+        let query = EvidenceQuery { anomaly: None, redact, include_private, include_application };
+        of_bundle(state, caller, run, query).await?
+    } else {
+        let (checked, header) = stored(state, caller, run).await?;
+        (filter.export(&checked, &header), id.to_string(), bundle_name(&id.to_string(), &checked))
     };
-    let id = run.id().to_string();
-    let attachment = bundle_name(&id, &checked);
-    (export.origin.run, export.origin.bundle) = (Some(id), Some(attachment.clone()));
+    (export.origin.run, export.origin.bundle) = (Some(shown), Some(attachment.clone()));
     Ok(Ticket { title: export.title(), text: draw(&export), attachment })
 }
 
@@ -324,22 +321,20 @@ async fn stored(
     Ok((report, header.unwrap_or_default()))
 }
 
-/// The report and the header from the run's bundle, so that a ticket has the pseudonyms of its attachment.
-async fn redacted(
+/// The report in the run's bundle, so that a ticket has the pseudonyms of its attachment; what that calls the run; and its name.
+async fn of_bundle(
     state: &AppState,
     caller: &Caller,
     run: &RunDir,
     query: EvidenceQuery,
-) -> Result<(Report, Header), ApiError> {
+) -> Result<(Export<'static>, String, String), ApiError> {
     let (name, bytes) = made(state, caller, run, query, None).await?;
     let read = move || -> Result<_, Box<dyn std::error::Error + Send + Sync>> {
         let bundle = OpenedBundle::open(bytes, &name)?;
-        let header = jsonl::read_header(
-            bundle.history()?.as_slice(),
-            &name,
-            &jsonl::ReadOptions::default(),
-        )?;
-        Ok((serde_json::from_slice(&bundle.content("report.json")?)?, header))
+        let options = jsonl::ReadOptions::default();
+        let header = jsonl::read_header(bundle.history()?.as_slice(), &name, &options)?;
+        let report: Report = serde_json::from_slice(&bundle.content("report.json")?)?;
+        Ok((Export::unfiltered(&report, &header).into_owned(), bundle.manifest()?.run, name))
     };
     tokio::task::spawn_blocking(read).await?.map_err(|error| ApiError::internal(error.to_string()))
 }

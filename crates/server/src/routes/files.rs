@@ -1,9 +1,8 @@
 //! Downloads of a run's files.
 
-use crate::AppState;
 use crate::error::ApiError;
 use crate::routes::params::{At, InSharedRun};
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use tower::ServiceExt;
@@ -13,8 +12,7 @@ use tower_http::services::ServeFile;
 #[utoipa::path(get, path = "/runs/{name}/{time}/files/{*path}", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), ("path", description = "the file, as the run lists it")),
     responses((status = 200, description = "the file", content_type = "application/octet-stream")))]
 pub(crate) async fn file(
-    State(state): State<AppState>,
-    InSharedRun { run, filter }: InSharedRun,
+    InSharedRun { run, state, filter, is_guest, .. }: InSharedRun,
     place: At<(String, String, String)>,
     request: Request,
 ) -> Result<Response, ApiError> {
@@ -25,7 +23,7 @@ pub(crate) async fn file(
             "The run's details list its files.",
         ));
     };
-    let mut response = match (filter.withholds_files(), path.as_str()) {
+    let mut response = match (is_guest, path.as_str()) {
         (false, _) => ServeFile::new(on_disk).oneshot(request).await.into_response(),
         (true, "history.jsonl") if !state.histories.is_long(&run)? => {
             let mut text = Vec::new();

@@ -61,9 +61,8 @@ pub(crate) struct RunFindings {
 #[utoipa::path(get, path = "/runs/{name}/{time}/findings", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 200, description = "the findings", body = RunFindings), (status = 422, description = "there is no history yet")))]
 pub(crate) async fn of_run(
-    State(state): State<AppState>,
     Extension(caller): Extension<Caller>,
-    InSharedRun { run, filter }: InSharedRun,
+    InSharedRun { run, state, filter, .. }: InSharedRun,
 ) -> Result<Json<RunFindings>, ApiError> {
     let report = state.judge.report(&caller, &state.store, &run).await?;
     Ok(Json(RunFindings { findings: filter.report(&report).findings.clone() }))

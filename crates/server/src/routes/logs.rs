@@ -1,9 +1,7 @@
 //! The nodes' logs.
 
-use crate::AppState;
 use crate::error::ApiError;
 use crate::routes::params::{InSharedRun, QueryParams, filtered, given};
-use axum::extract::State;
 use axum::response::Response;
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_store::{LogLine, LogQuery, read_logs};
@@ -48,8 +46,7 @@ struct Line {
 #[utoipa::path(get, path = "/runs/{name}/{time}/logs", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), LogsQuery),
     responses((status = 200, description = "the lines", body = LogsAnswer)))]
 pub(crate) async fn logs(
-    State(state): State<AppState>,
-    InSharedRun { run, filter }: InSharedRun,
+    InSharedRun { run, state, filter, .. }: InSharedRun,
     QueryParams(query): QueryParams<LogsQuery>,
 ) -> Result<Response, ApiError> {
     if filter.withholds_logs() {

@@ -1,10 +1,8 @@
 //! The operations of a run: by index, by search, and by offset in a log.
 
-use crate::AppState;
 use crate::error::{ApiError, PreparingAnswer};
 use crate::histories::Windows;
 use crate::routes::params::{InSharedRun, QueryParams, commas, filtered, given};
-use axum::extract::State;
 use axum::response::Response;
 use perjury_history::{Kind, Process};
 use perjury_store::RunDir;
@@ -77,8 +75,7 @@ enum Shown {
     responses((status = 200, description = "one page of operations", body = OperationsAnswer),
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn operations(
-    State(state): State<AppState>,
-    InSharedRun { run, filter }: InSharedRun,
+    InSharedRun { run, state, filter, .. }: InSharedRun,
     QueryParams(query): QueryParams<OperationsQuery>,
 ) -> Result<Response, ApiError> {
     if let Some(indices) = given(query.index.clone()) {
@@ -252,8 +249,7 @@ pub(crate) struct LogAnswer(LogView);
         (status = 422, description = "the values at these offsets are too large for one answer"),
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn log(
-    State(state): State<AppState>,
-    InSharedRun { run, filter }: InSharedRun,
+    InSharedRun { run, state, filter, .. }: InSharedRun,
     QueryParams(query): QueryParams<LogQuery>,
 ) -> Result<Response, ApiError> {
     let windows = state.histories.windows(&run).await?;

@@ -3,6 +3,7 @@
 use crate::AppState;
 use crate::access::Caller;
 use crate::error::ApiError;
+use crate::shared_copies::SharedCopy;
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
@@ -13,6 +14,7 @@ use perjury_store::{RunDir, RunId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use std::sync::Arc;
 
 /// The run that the first two parts of the path name; refused before any handler when it could lead elsewhere or is not
 /// there, or when a part of it is withheld from the caller. A handler that can leave that part out takes [`InSharedRun`].
@@ -22,16 +24,23 @@ impl FromRequestParts<AppState> for InRun {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, state: &AppState) -> Result<InRun, ApiError> {
-        let InSharedRun { run, filter } = InSharedRun::from_request_parts(parts, state).await?;
-        if filter.withholds_files() { Err(ApiError::withheld()) } else { Ok(InRun(run)) }
+        let InSharedRun { run, is_guest, .. } =
+            InSharedRun::from_request_parts(parts, state).await?;
+        if is_guest { Err(ApiError::withheld()) } else { Ok(InRun(run)) }
     }
 }
 
 /// The same for any caller who may see the run.
 pub(crate) struct InSharedRun {
+    /// The run, or its copy with pseudonyms.
     pub(crate) run: RunDir,
+    /// The state with the store and the histories that have `run`.
+    pub(crate) state: AppState,
     /// What the answer must leave out.
     pub(crate) filter: Filter,
+    /// Whether the caller may see only what is public.
+    pub(crate) is_guest: bool,
+    _copy: Option<Arc<SharedCopy>>,
 }
 
 /// An upload has no plan, and a run that has not begun has no history. Without either, nothing says what is private.
@@ -46,7 +55,7 @@ pub(crate) fn filter_of(run: &RunDir) -> Result<Filter, ApiError> {
 
 /// An answer that was made of a run's history, report or logs, without what the caller may not see.
 pub(crate) fn filtered(filter: &Filter, answer: impl Serialize) -> Response {
-    if *filter == Filter::including_private() {
+    if filter.is_open() {
         return Json(answer).into_response();
     }
     let mut answer = json!(answer);
@@ -71,10 +80,16 @@ impl FromRequestParts<AppState> for InSharedRun {
         };
         let id = RunId::new(of("name"), of("time"))?;
         let run = state.store.run_dir(&id)?;
-        let is_restricted =
-            parts.extensions.get::<Caller>().is_none_or(|caller| caller.is_restricted);
-        let filter = if is_restricted { filter_of(&run)? } else { Filter::including_private() };
-        Ok(InSharedRun { run, filter })
+        let caller = parts.extensions.get::<Caller>().ok_or_else(ApiError::withheld)?;
+        let (is_guest, mut state) = (caller.is_restricted, state.clone());
+        let filter = if is_guest { filter_of(&run)? } else { Filter::including_private() };
+        if !filter.needs_rows() {
+            return Ok(InSharedRun { run, state, filter, is_guest, _copy: None });
+        }
+        let copy = state.shared_copies.of(&state, caller, &run).await?;
+        (state.store, state.histories) = (Arc::clone(&copy.store), Arc::clone(&copy.histories));
+        let (run, filter) = (copy.run.clone(), Filter::including_private());
+        Ok(InSharedRun { run, state, filter, is_guest, _copy: Some(copy) })
     }
 }
 

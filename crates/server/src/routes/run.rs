@@ -49,8 +49,7 @@ pub(crate) struct Detail {
 #[utoipa::path(get, path = "/runs/{name}/{time}", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time")),
     responses((status = 200, description = "the run", body = Detail)))]
 pub(crate) async fn detail(
-    State(state): State<AppState>,
-    InSharedRun { run, filter }: InSharedRun,
+    InSharedRun { run, state, filter, is_guest, .. }: InSharedRun,
 ) -> Result<Json<Detail>, ApiError> {
     let store = Arc::clone(&state.store);
     let loaded = tokio::task::spawn_blocking(move || store.load(run.id())).await??;
@@ -74,24 +73,27 @@ pub(crate) async fn detail(
         plan: loaded.plan.and_then(object),
         header: loaded.header.and_then(object),
     };
-    Ok(Json(if filter == Filter::including_private() { detail } else { detail.through(&filter) }))
+    Ok(Json(if is_guest { detail.through(&filter) } else { detail }))
 }
 
 impl Detail {
-    /// Without private text.
+    /// As a share link shows it.
     fn through(mut self, filter: &Filter) -> Detail {
         let mut plan = json!(self.plan);
         filter.plan(&mut plan);
         let mut header = self.header.and_then(|fields| serde_json::from_value(fields.into()).ok());
         header.iter_mut().for_each(|header| filter.header(header));
-        self.files.retain(|file| !filter.withholds_files() || file.path == "history.jsonl");
+        self.files.retain(|file| file.path == "history.jsonl");
         self.nodes.retain(|_| !filter.withholds_logs());
+        // The address names a host of the team.
+        self.summary["job_url"] = Value::Null;
         filter.json(&mut self.summary);
         Detail {
             report: self.report.map(|report| filter.report(&report).into_owned()),
             plan: object(plan),
             header: object(json!(header)),
             private: None,
+            path: self.summary["id"].as_str().unwrap_or_default().to_owned(),
             ..self
         }
     }
@@ -147,8 +149,7 @@ pub(crate) struct TimelineAnswer(#[schemars(with = "Timeline")] Value);
     responses((status = 200, description = "latency points, rates, fault bands, leader changes", body = TimelineAnswer),
         (status = 202, description = "the index of a long history is being built; try again", body = PreparingAnswer)))]
 pub(crate) async fn timeline(
-    State(state): State<AppState>,
-    InSharedRun { run, filter }: InSharedRun,
+    InSharedRun { run, state, filter, .. }: InSharedRun,
     QueryParams(query): QueryParams<TimelineQuery>,
 ) -> Result<Response, ApiError> {
     let points = query.points.unwrap_or(POINTS_DEFAULT).min(POINTS_MAX);

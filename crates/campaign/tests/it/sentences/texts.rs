@@ -15,7 +15,7 @@ type OfCase<'a> = (&'a str, BTreeSet<i64>);
 
 pub(super) fn untrue(reader: &Reader<'_>) -> Vec<String> {
     let report = reader.report;
-    let (title, ticket) = (Export::of(report, &Default::default()).title(), ticket(report));
+    let (title, ticket) = (Export::unfiltered(report, &Default::default()).title(), ticket(report));
     let mut of_cases: Vec<OfCase<'_>> =
         report.findings.iter().flat_map(|f| of_finding(reader, f)).collect();
     let examples = report.anomalies.values().flat_map(|anomaly| &anomaly.examples);
@@ -96,7 +96,7 @@ fn is_name(text: &str) -> bool {
 
 /// The text of the Markdown ticket: without its title, markup and verbatim lines, but with its diagram.
 fn ticket(report: &Report) -> String {
-    let markdown = Export::of(report, &Default::default()).markdown();
+    let markdown = Export::unfiltered(report, &Default::default()).markdown();
     let parts = markdown.split("```").enumerate();
     let shown = parts.filter(|(n, part)| n % 2 == 0 || part.starts_with("mermaid"));
     let lines = shown.flat_map(|(_, part)| part.lines()).skip(1).map(|line| {

@@ -143,7 +143,7 @@ fn a_loss_is_explained_recounted_replayed_and_packed() {
     );
     assert!(ticket.contains("```\nwhile True:\n    bill()\n```"), "{ticket}");
     assert!(
-        said(&["check", "store/latest", "-o", "junit"], 1)
+        said(&["check", "store/latest", "-o", "junit", "--include-private"], 1)
             .contains(r#"name="hold-produce:invoices@1">"#)
     );
     for options in [
@@ -154,8 +154,8 @@ fn a_loss_is_explained_recounted_replayed_and_packed() {
         said(&["verify", options[options.len() - 1]], 0);
     }
     assert!(
-        said(&["evidence", "store/latest", "--redact", "keys", "-o", "no.zip"], 254)
-            .contains("only hosts")
+        said(&["evidence", "store/latest", "--redact=keys", "--include-private", "--yes"], 254)
+            .contains("leave out one of the two")
     );
     assert!(said(&["replay", "loss.zip"], 254).contains("command MODE=no-flush"));
     let id = run.strip_prefix(run.ancestors().nth(2).unwrap()).unwrap().display();

@@ -1,5 +1,6 @@
 //! No secret leaves by default, whichever option, plan key or program it came from. `PERJURY_SEED` repeats a case.
 
+mod data;
 mod definitions;
 pub(crate) mod exports;
 

@@ -1,6 +1,6 @@
 //! Private text within a message.
 
-use crate::plan::Inventory;
+use super::plan::Inventory;
 use perjury_secrets::{LEFT_OUT, MARKS};
 use std::borrow::Cow;
 

@@ -1,9 +1,9 @@
 use super::*;
 use perjury_secrets::Private;
 
-fn filter(client: Value) -> Filter {
+fn filter(client: Value) -> PrivateText {
     let plan = json!({"cluster": {"driver": "kafka"}, "topic": {"topic": "perjury-queue"}, "client": client});
-    Filter::of(&Value::Null, &plan)
+    PrivateText::of(&Value::Null, &plan)
 }
 
 #[test]
@@ -13,8 +13,8 @@ fn a_quotation_is_left_out_whatever_it_holds_and_wherever_it_is_cut() {
     for (end, _) in message.char_indices() {
         assert!(!filter(json!({})).text(&message[..end]).contains("hun"));
     }
-    assert_eq!(Filter::including_private().text(&message), message);
-    assert_eq!(Filter::of_header(&Header::default()).text(&message), message);
+    assert_eq!(PrivateText::included().text(&message), message);
+    assert_eq!(PrivateText::of(&json!(Header::default()), &Value::Null).text(&message), message);
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn a_field_that_nobody_declared_public_is_left_out_of_the_plan_and_its_command()
         "client": {"properties": {"linger.ms": "5000", "client.id": "4711"}},
         "command": r"perjury run --hook 'it'\''s' -X client.id=4711 -X linger.ms=5000 --seed 1",
     });
-    Filter::of(&Value::Null, &plan).plan(&mut plan);
+    PrivateText::of(&Value::Null, &plan).plan(&mut plan);
     let command =
         "perjury run --hook '[left out]' -X 'client.id=[left out]' -X linger.ms=5000 --seed 1";
     assert_eq!((&plan["cluster"]["hook"], &plan["command"]), (&json!(LEFT_OUT), &json!(command)));
@@ -68,11 +68,11 @@ fn a_drivers_error_keeps_its_meaning_and_no_other_words() {
 fn a_log_line_that_names_a_private_property_is_left_out_in_any_spelling() {
     let rules = "sasl.kerberos.principal.to.local.rules";
     let plan = json!({"cluster": {"driver": "kafka", "settings": {rules: "RULE:hunter,DEFAULT"}}});
-    let filter = Filter::of(&Value::Null, &plan);
+    let filter = PrivateText::of(&Value::Null, &plan);
     let printed = format!("\t{rules} = [RULE:hunter, DEFAULT]");
     assert_eq!(filter.log_line(&printed), format!("{rules}={LEFT_OUT}"));
     assert_eq!(filter.log_line("log.dirs = data"), "log.dirs = data");
-    assert_eq!(Filter::including_private().log_line(&printed), printed);
+    assert_eq!(PrivateText::included().log_line(&printed), printed);
 }
 
 #[test]

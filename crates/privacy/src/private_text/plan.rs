@@ -5,7 +5,7 @@ use perjury_secrets::{LEFT_OUT, Private, is_harmless};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// The fields whose text is a choice among Perjury's own, a name, an address or a path. `--redact` covers the last three.
+/// The fields whose text is a choice among Perjury's own, a name, an address or a path. The last three get pseudonyms if they are the user's.
 const PUBLIC: &str = "\
     name scenario workload shape key_dist nemesis targets schedule fault_settings check_options sources client_library \
     watch.topic watch.topic_id topic.topic topic.like topic.inherited \

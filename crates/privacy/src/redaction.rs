@@ -1,16 +1,4 @@
-//! Redaction: values, hosts and keys become pseudonyms, the same one for the same original everywhere, so that the redacted
-//! history is judged as the original is.
-//!
-//! Values become numbers or `value-1`, …; hosts, addresses and absolute paths `node-1`, … and `<path>`; topics `topic-a`, …
-//! with their partition numbers kept, and record keys `key-1`, …. Numbers are assigned in the order of first appearance, so
-//! that they reveal nothing about the original. Structured fields (records, keys, settings) are replaced exactly; running
-//! text (log lines, messages of errors) by whole words of at least three characters.
-
-mod dictionary;
-mod text;
-
-pub(crate) use dictionary::Dictionary;
-pub(crate) use text::Cleaner;
+//! What the user asks to have replaced, whoever made it up.
 
 use std::fmt;
 use std::str::FromStr;

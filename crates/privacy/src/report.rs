@@ -1,0 +1,36 @@
+//! What can be said of a report without its history.
+
+use perjury_report::ledger::Ledger;
+use perjury_report::report::{Anomaly, ReasonDetail, Report};
+
+const WHY: &str = "The details are left out, because they quote the history's data. `perjury check --include-private` prints them.";
+
+/// The verdict and the counts. They quote no key, value or name.
+pub(crate) fn result_only(whole: &Report) -> Report {
+    let mut report = Report::blank(&whole.model, whole.operations, whole.events);
+    let counted = |one: &Anomaly| Anomaly {
+        examples: Vec::new(),
+        places: Vec::new(),
+        rule: WHY.into(),
+        ..one.clone()
+    };
+    report.anomalies =
+        whole.anomalies.iter().map(|(name, one)| (name.clone(), counted(one))).collect();
+    report.ledger =
+        whole.ledger.as_ref().map(|all| Ledger { partitions: Vec::new(), ..all.clone() });
+    let reason = |code: &String| ReasonDetail { code: code.clone(), message: WHY.into() };
+    report.reason_details = whole.reasons.iter().map(reason).collect();
+    report.reasons.clone_from(&whole.reasons);
+    report.analyses.clone_from(&whole.analyses);
+    report.worst_first.clone_from(&whole.worst_first);
+    report.contract.name.clone_from(&whole.contract.name);
+    report.verdict = whole.verdict;
+    let found = whole.worst_first.iter().chain(&whole.reasons).cloned().collect::<Vec<_>>();
+    let verdict = whole.verdict.as_str().to_uppercase();
+    report.headline = match found.as_slice() {
+        [] => verdict,
+        all => format!("{verdict} · {}", all.join(", ")),
+    };
+    report.notes.push(WHY.into());
+    report
+}
