@@ -221,3 +221,35 @@ fn messages_of_kcat_may_interrupt_its_records_anywhere() {
     let killed = read(&format!("{}{}{first}", json(0, 0), &json(0, 1)[..20]));
     assert_eq!((self::records(&killed).len(), killed.torn_bytes), (1, 20));
 }
+
+#[test]
+fn a_time_of_day_is_not_suggested_as_a_place() {
+    for time in ["16:25:04.000", "9:25:04", "2027-01-09 16:25:04,000"] {
+        let log = format!("{time} WARN slow: 3 s\n").repeat(3);
+        let error = read_any(log.as_bytes(), "app.log", None).expect_err("no records").to_string();
+        assert!(!error.contains("try --pattern"), "{error}");
+    }
+    let error = read_any(&b"0:10:a\n0:11:b\n"[..], "app.log", None).expect_err("no pattern");
+    assert!(error.to_string().contains("'%p:%o:%s'"), "{error}");
+}
+
+#[test]
+fn a_pasted_command_is_no_record_of_kcat() {
+    let end = "% Reached end of topic t [2] at offset 8: exiting\n";
+    let is_read = |before: &str| {
+        let text = format!("{before}\n{end}");
+        let mut logs: [(&str, &mut dyn BufRead); 2] =
+            [("p.log", &mut SENT.as_bytes()), ("c.log", &mut text.as_bytes())];
+        read_logs(&mut logs, &ReadOptions::default()).is_ok()
+    };
+    for command in [
+        "$ kcat -C -e -t t",
+        "ann@build:~/work$ kcat -C -e \\\n  -t t",
+        "[root@b1 tmp]# ./read.sh",
+        "+ docker run edenhill/kcat:1.7.1 -C -e -t t",
+        "kcat -C -e -t t",
+    ] {
+        assert!(is_read(command), "{command}");
+    }
+    assert!(!is_read("$ kcat -C -e -t t\nparcel-1"));
+}

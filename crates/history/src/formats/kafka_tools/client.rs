@@ -93,7 +93,7 @@ pub(super) fn record(text: &str) -> Option<Seen> {
     let (value, otherwise) = match literal(printed) {
         _ if is_java => {
             let value = printed.trim_end().trim_end_matches([',', ']']);
-            (value.strip_suffix(')').unwrap_or(value).to_owned(), Fidelity::Rendered)
+            (value.strip_suffix(')').unwrap_or(printed).to_owned(), Fidelity::Rendered)
         }
         Some(bytes) if printed.starts_with('b') => (bytes, Fidelity::Unsure),
         Some(text) => (text, Fidelity::Rendered),
@@ -111,6 +111,7 @@ pub(super) fn record(text: &str) -> Option<Seen> {
         "null" if is_java => seen,
         array if is_java && array.starts_with("[B@") => seen,
         text if seen.size == Some(text.len()) => seen.showing(text, Fidelity::Likely),
+        text if is_java => seen.showing(text, otherwise).undelimited(),
         text => seen.showing(text, otherwise),
     })
 }

@@ -153,10 +153,10 @@ fn record(line: &str) -> Option<Listed> {
         None => seen,
         // Java prints a question mark for each character that its locale lacks.
         Some(text) if text.contains('?') && seen.size != Some(text.len()) => {
-            seen.showing(text, Fidelity::Rendered)
+            seen.showing(text, Fidelity::Rendered).undelimited()
         }
         Some(text) if seen.size == Some(text.len()) => seen.showing(text, Fidelity::Bytes),
-        Some(text) => seen.showing(text, Fidelity::Unsure),
+        Some(text) => seen.showing(text, Fidelity::Unsure).undelimited(),
     });
     Some(listed)
 }

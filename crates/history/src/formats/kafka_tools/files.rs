@@ -1,6 +1,7 @@
 //! Reads files into [`Logs`], line by line or row by row, and refuses what would otherwise be dropped without a word.
 
 use super::cells::{Cells, NO_OFFSET};
+use super::extent::Likely;
 use super::ids::Id;
 use super::line::{self, Entry, Printed};
 use super::messages::{self, Unexplained};
@@ -89,6 +90,7 @@ impl<'a> Files<'a> {
             return Ok(true);
         }
         let mut streams = Streams::new(own);
+        self.has_tails = false;
         let first = counted.fill_buf().map_err(io)?;
         let is_export = exported::is_export(&String::from_utf8_lossy(first));
         let table = (self.id.is_none() && !is_export)
@@ -162,11 +164,8 @@ impl<'a> Files<'a> {
         self.apply_columns(&table);
         let mut records = Vec::new();
         let tally = table.read(path, &String::from_utf8_lossy(bytes), &mut |_, cells, _| {
-            let record = self.record(
-                &Cells(cells.0.map(|cell| cell.map(str::trim))),
-                Printer::Table,
-                Fidelity::Unsure,
-            )?;
+            let cells = Cells(cells.0.map(|cell| cell.map(str::trim)));
+            let record = self.record(&cells, Printer::Table, Fidelity::Unsure)?;
             Ok(record.map(|record| records.push(record)).is_some())
         })?;
         Ok((records, tally))
@@ -206,7 +205,7 @@ impl<'a> Files<'a> {
         }
     }
 
-    /// The record in these cells, with its name; nothing if they lack what identifies it.
+    /// The record in these cells, with its name unless its value may go on; nothing if they lack what identifies it.
     fn record(
         &self,
         cells: &Cells<'_>,
@@ -219,6 +218,12 @@ impl<'a> Files<'a> {
             (Some(_), Some(_)) => {
                 let named = |id: &str| Seen { value: id.into(), fidelity, ..seen };
                 return Ok(cells.get(Field::Id).map(named));
+            }
+            _ if by != Printer::Table
+                && seen.fidelity != Fidelity::Missing
+                && seen.size.is_none_or(|size| size > seen.value.to_string().len()) =>
+            {
+                seen = seen.undelimited();
             }
             _ => self.name(&mut seen)?,
         }
@@ -257,11 +262,8 @@ impl<'a> Files<'a> {
             let is_cut = spliced.waiting() > 0;
             let bytes = spliced.join(line.bytes);
             // Messages and values may be in any encoding.
-            let text = if self.id.is_some() {
-                whole::decoded(bytes)
-            } else {
-                String::from_utf8_lossy(bytes)
-            };
+            let text =
+                if self.id.is_some() { whole::decoded(bytes) } else { whole::escaped(bytes) };
             if let Some(name) = prefix::heading(&text) {
                 self.end_tail(path, streams, true)?;
                 self.logs.sources[streams.source].has_headings = true;
@@ -295,12 +297,13 @@ impl<'a> Files<'a> {
                     self.pass(streams, number, &text);
                 }
                 Ok((None, all)) => {
-                    self.end_tail(path, streams, false)?;
                     self.logs.sources[streams.source].lines_used += joined;
-                    all.into_iter()
-                        .for_each(|printed| self.add(streams, (number, printed), is_cut));
+                    for printed in all {
+                        self.end_tail(path, streams, false)?;
+                        self.add(streams, (number, printed), is_cut);
+                    }
                 }
-                Err(_) if !line.ended && !self.logs.rows.is_empty() => {
+                Err(_) if !line.ended && (!self.logs.rows.is_empty() || self.tail.is_some()) => {
                     self.logs.torn += bytes.len() as u64;
                 }
                 Err(fault) => return Err(fault.in_line(path, number, bytes)),
@@ -341,10 +344,12 @@ impl<'a> Files<'a> {
         is_last: bool,
     ) -> Result<(), ReadError> {
         let Some((line, mut tail)) = self.tail.take() else { return Ok(()) };
-        let joined = tail.join(
-            self.id.is_some_and(|id| !matches!(id, Id::Field(_))) && (self.has_tails || !is_last),
-        );
-        self.has_tails |= joined > 0;
+        let is_ending = is_last && !self.has_tails;
+        let anyway = self.id.is_some_and(|id| !matches!(id, Id::Field(_))) && !is_ending;
+        let joined = tail.join(anyway, is_ending);
+        let rest = open_record(&mut tail.printed.said).and_then(|seen| seen.rest.as_ref());
+        self.has_tails |= joined > 0
+            || rest.is_some_and(|rest| rest.likely == Likely::Value && !rest.lines.is_empty());
         self.logs.sources[streams.source].lines_used += joined as u64;
         self.name_all(&mut tail.printed.said).map_err(|fault| fault.in_line(path, line, b""))?;
         self.logs.add(streams, tail.printed, tail.is_cut);

@@ -10,6 +10,12 @@ pub(super) fn is_whole(text: &str) -> bool {
     text.starts_with(['{', '[']) && serde_json::from_str::<IgnoredAny>(text).is_ok()
 }
 
+/// The length of the object or array with which the text begins.
+pub(super) fn length(text: &str) -> Option<usize> {
+    let mut all = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    (text.starts_with(['{', '[']) && all.next()?.is_ok()).then(|| all.byte_offset())
+}
+
 /// JSON without the white space between its tokens.
 pub(super) fn compact(json: &str) -> String {
     let (mut is_quoted, mut is_escaped) = (false, false);

@@ -74,6 +74,14 @@ static LAST_ERRORS: Known = LazyLock::new(|| {
 static DETAILS_OF_ERRORS: Known =
     LazyLock::new(|| any_of(&[r"^(DETAIL|HINT|CONTEXT|LINE [0-9]+): |^\t|^ +\^"]));
 
+/// A prompt with or without its command, a call of kcat, and the further lines of a long command.
+static COMMANDS: Known = LazyLock::new(|| {
+    any_of(&[
+        r"^(\(\S+\) )?(\S+@\S+( \S+)? ?|\[\S+@.*\]|(ba|z)?sh-[0-9.]+|[~/]\S* ?)?[$#%❯]( |$)|^PS \S+>|^\++ ",
+        r"(^|[ /])(kcat|kafkacat) .*-[A-Za-z]|^(> +|\s+)--?[A-Za-z]",
+    ])
+});
+
 fn is(known: &Known, line: &str) -> bool {
     known.as_ref().is_some_and(|regex| regex.is_match(line))
 }
@@ -91,6 +99,11 @@ pub(super) fn is_logged(line: &str) -> bool {
 /// Whether it belongs to a stack trace of Java.
 pub(super) fn is_trace(line: &str) -> bool {
     is(&OF_TRACES, line)
+}
+
+/// Whether it looks like what somebody typed into a shell.
+pub(super) fn is_command(line: &str) -> bool {
+    is(&COMMANDS, line)
 }
 
 pub(super) fn is_footer(line: &str) -> bool {

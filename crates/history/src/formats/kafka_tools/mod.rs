@@ -17,6 +17,7 @@ mod client;
 mod commits;
 mod dump;
 mod exported;
+mod extent;
 mod files;
 mod gaps;
 mod ids;

@@ -137,12 +137,21 @@ static CANDIDATES: LazyLock<Vec<Pattern>> = LazyLock::new(|| {
     all.filter_map(|text| text.parse().ok()).collect()
 });
 
+/// The time of day with which the line of a log begins, perhaps after a date. Its numbers are no columns.
+static TIME: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r"^([^\s:]+\s+){0,3}[^\s:]*[0-9]:[0-5][0-9]:[0-5][0-9]([.,:][0-9]{3}|[\sZ\]]|$)")
+        .ok()
+});
+
 /// The pattern that finds records in most of these lines, and in how many. It is only ever shown to the user.
 pub(super) fn suggested(lines: &[String]) -> Option<(&'static Pattern, usize)> {
     // Most lines are ruled out without a search.
     let names_place = |line: &&String| line.contains('@') || line.to_lowercase().contains("offset");
-    let (all, placed): (Vec<_>, Vec<_>) =
-        (lines.iter().collect(), lines.iter().filter(names_place).collect());
+    let is_timed = |line: &&String| TIME.as_ref().is_some_and(|time| time.is_match(line));
+    let (all, placed): (Vec<_>, Vec<_>) = (
+        lines.iter().filter(|line| !is_timed(line)).collect(),
+        lines.iter().filter(names_place).collect(),
+    );
     let matches = |pattern: &'static Pattern| {
         let (regex, lines) =
             pattern.whole.as_ref().map_or((&pattern.part, &placed), |whole| (whole, &all));

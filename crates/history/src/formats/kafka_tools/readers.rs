@@ -5,7 +5,7 @@
 //! reader.
 
 use super::line::{NO_PARTITION, UNNAMED};
-use super::seen::{Fidelity, Printer, Seen, named};
+use super::seen::{Fidelity, Printer, Seen, first_line, named};
 use super::{Act, Logs};
 use crate::event::Scalar;
 use crate::formats::reading::Role;
@@ -77,15 +77,21 @@ impl Home {
         };
         let value = match self.column {
             Column::At(n) => seen.values().nth(n),
-            _ => seen.values().next_back().and_then(|rest| rest.rsplit('\t').next()),
+            _ => seen.values().next_back().map(|rest| {
+                let first = rest.lines().next().unwrap_or_default();
+                &rest[first.rfind('\t').map_or(0, |at| at + 1)..]
+            }),
         };
         named(value.unwrap_or_default())
     }
 
-    /// For each of these records whether it is what others say of its place, if they say anything.
+    /// For each of these records whether it is what others say of its place, if they say anything. Values are not yet whole.
     fn fits(&self, records: &[Seen], known: &Known) -> Vec<Option<bool>> {
         let there = |seen: &Seen| known.get(&self.key(&seen.key))?.get(&seen.offset);
-        records.iter().map(|seen| Some(*there(seen)? == self.value(seen))).collect()
+        records
+            .iter()
+            .map(|seen| Some(first_line(there(seen)?) == first_line(&self.value(seen))))
+            .collect()
     }
 
     /// Fills in the names that the row lacks.
@@ -132,6 +138,7 @@ pub(super) fn name_places(logs: &mut Logs) {
     };
     let mut homes: BTreeMap<u32, Option<Home>> = readers.into_iter().map(home).collect();
     homes.extend(of_several_logs(logs, &homes, &known).into_iter().map(|process| (process, None)));
+    doubt_columns(logs, &homes);
     let mut lost = homes.values().filter(|home| home.is_none()).count();
     logs.rows.retain_mut(|row| match homes.get(&row.process) {
         Some(home) => home.as_ref().map(|home| home.complete(&mut row.act)).is_some(),
@@ -162,7 +169,7 @@ fn of_several_logs(logs: &Logs, homes: &BTreeMap<u32, Option<Home>>, known: &Kno
     for row in logs.rows.iter().filter(|row| logs.source(row.process).role != Some(Role::Topic)) {
         let Some(Some(home)) = homes.get(&row.process) else { continue };
         for seen in row.records().iter().filter(|seen| seen.fidelity <= Fidelity::Likely) {
-            let (key, value) = (home.key(&seen.key), home.value(seen));
+            let (key, value) = (home.key(&seen.key), first_line(&home.value(seen)));
             // Where other files name the log, each reader was matched with those.
             let own = known.contains_key(&key).then_some(row.process);
             if let Some(before) = values.insert((own, key, seen.offset), value.clone()) {
@@ -171,6 +178,31 @@ fn of_several_logs(logs: &Logs, homes: &BTreeMap<u32, Option<Home>>, known: &Kno
         }
     }
     balances.into_iter().filter(|(_, balance)| *balance < 0).map(|(process, _)| process).collect()
+}
+
+/// Asks where readers agree only in the last of equally many columns. Nothing shows that the others are headers and a key.
+fn doubt_columns(logs: &mut Logs, homes: &BTreeMap<u32, Option<Home>>) {
+    let mut texts = FxHashMap::default();
+    let place = logs.rows.iter().find_map(|row| {
+        let home =
+            homes.get(&row.process)?.as_ref().filter(|home| matches!(home.column, Column::Last))?;
+        row.records().iter().filter(|seen| seen.by == Printer::Console).find_map(|seen| {
+            let (place, text) =
+                ((home.key(&seen.key), seen.offset), first_line(&seen.value).to_string());
+            let last = (
+                place.clone(),
+                text.matches('\t').count(),
+                seen.keys().count(),
+                first_line(&home.value(seen)),
+            );
+            (*texts.entry(last).or_insert_with(|| text.clone()) != text).then_some(place)
+        })
+    });
+    if let Some((key, offset)) = place {
+        logs.ask("values-not-delimited", format!(
+            "At offset {offset} of {key}, the lines of console consumers agree only in their last column, and they do not show where a value \
+             begins. Print the records as JSON, as kcat -J does."));
+    }
 }
 
 /// Asks about dumps whose folders name different partitions although they share a batch: segments were copied to folders such as `broker-1`.

@@ -10,7 +10,7 @@
 
 use super::build::build;
 use super::seen::{Fidelity, Place, Printer, Seen};
-use super::{Act, Logs, Row, dump, gaps, open, readers, stored, values};
+use super::{Act, Logs, Row, dump, extent, gaps, open, readers, stored, values};
 use crate::columns::History;
 use crate::event::{OpError, Scalar};
 use crate::formats::Reading;
@@ -25,8 +25,9 @@ pub(super) fn history(mut logs: Logs, reading: &Reading) -> History {
     readers::doubt_folders(&mut logs);
     readers::name_places(&mut logs);
     let has_dumps = !logs.listings.is_empty();
+    extent::complete(&mut logs, reading.whole_values);
     stored::settle(&mut logs);
-    values::resolve(&mut logs, reading.whole_values);
+    values::resolve(&mut logs, reading);
     values::turn_into_sends(&mut logs);
     gaps::note_holes(&mut logs);
     gaps::note_passages(&mut logs);

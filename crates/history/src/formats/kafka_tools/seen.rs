@@ -1,5 +1,6 @@
 //! A record as somebody printed it. Printed is not stored: each one says how far its text can be trusted.
 
+use super::extent::Rest;
 use crate::event::Scalar;
 use crate::event_json::json_key;
 
@@ -65,6 +66,12 @@ pub(super) struct Seen {
     pub(super) may_be_aborted: bool,
     /// Where a console consumer's text has its first two separators, and their lengths. They may end headers and a key, or be in the value.
     pub(super) separators: [Option<(u16, u8)>; 2],
+    /// What follows its line, if nothing marks the end of its value.
+    pub(super) rest: Option<Box<Rest>>,
+    /// Whether its value is delimited, and was printed byte for byte.
+    pub(super) is_exact: bool,
+    /// Whether the printed value ends in white space, which its name lacks.
+    pub(super) ends_in_space: bool,
     pub(super) by: Printer,
     pub(super) fidelity: Fidelity,
 }
@@ -83,6 +90,9 @@ impl Seen {
             is_shared: false,
             may_be_aborted: false,
             separators: [None; 2],
+            rest: None,
+            is_exact: false,
+            ends_in_space: false,
             by,
             fidelity,
         }
@@ -97,7 +107,20 @@ impl Seen {
             Fidelity::Bytes => Fidelity::Binary,
             _ => Fidelity::Rendered,
         };
-        Seen { value: text.into(), size, fidelity, ..self }
+        let (is_exact, ends_in_space) =
+            (fidelity == Fidelity::Bytes, text.ends_with(char::is_whitespace));
+        Seen { value: text.into(), size, fidelity, is_exact, ends_in_space, ..self }
+    }
+
+    /// The same record, if its value may go on in the next lines.
+    pub(super) fn undelimited(self) -> Seen {
+        let rest = (self.fidelity != Fidelity::Missing).then(Box::default);
+        Seen { rest, is_exact: false, ..self }
+    }
+
+    /// Whether a program logged it among whatever else it prints.
+    pub(super) fn is_of_application(&self) -> bool {
+        matches!(self.by, Printer::Application | Printer::Complaint)
     }
 
     fn text(&self) -> &str {
@@ -136,8 +159,20 @@ impl Seen {
     }
 }
 
-/// Normalises a value so that readers' records can be matched: printing loses trailing white space and everything after the
-/// first line.
+/// Normalises a value so that readers' records can be matched: plain text loses the white space at the ends of lines.
 pub(super) fn named(text: &str) -> Scalar {
-    json_key(text.lines().next().unwrap_or_default().trim_end())
+    match text.trim_end() {
+        text if text.contains('\n') => {
+            Vec::from_iter(text.lines().map(str::trim_end)).join("\n").into()
+        }
+        text => json_key(text),
+    }
+}
+
+/// The first line of a name.
+pub(super) fn first_line(name: &Scalar) -> Scalar {
+    match name {
+        Scalar::Str(text) => json_key(text.lines().next().unwrap_or_default()),
+        other => other.clone(),
+    }
 }

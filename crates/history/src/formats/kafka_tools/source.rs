@@ -136,9 +136,13 @@ impl Source {
         let fits = |(pattern, lines): (&Pattern, usize)| {
             2 * lines > self.others.len() || (self.lines_used > 0 && pattern.has(Field::Partition))
         };
+        // Whatever else kcat prints is a record.
+        let is_of_kcat = || {
+            self.has_kcats_messages && !self.others.iter().all(|line| messages::is_command(line))
+        };
         self.printers.is_empty()
             && !self.others.is_empty()
-            && (self.has_kcats_messages || suggested(&self.others).is_some_and(fits))
+            && (is_of_kcat() || suggested(&self.others).is_some_and(fits))
     }
 
     /// Why it contributed nothing, with what may help.

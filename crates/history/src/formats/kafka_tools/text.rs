@@ -74,7 +74,11 @@ fn formatted(text: &str) -> Option<Entry> {
     let is_ambiguous = !record_key.is_empty() && value.contains(": ") && !json::is_whole(value);
     let fidelity = if is_ambiguous { Fidelity::Unsure } else { Fidelity::Bytes };
     // A tombstone and an empty value look alike.
-    Some(Entry::Read(if value.is_empty() { seen } else { seen.showing(value, fidelity) }))
+    Some(Entry::Read(if value.is_empty() {
+        seen
+    } else {
+        seen.showing(value, fidelity).undelimited()
+    }))
 }
 
 /// A record as a console consumer prints it with its offset. Which of the following columns is the value is not known here.
@@ -130,7 +134,7 @@ fn console(line: &str) -> Option<Entry> {
     let fidelity =
         if separator.trim_matches(' ').is_empty() { Fidelity::Unsure } else { Fidelity::Bytes };
     let seen = Seen { is_shared, separators, ..Seen::at(key, offset, Printer::Console) };
-    Some(Entry::Read(seen.showing(columns, fidelity)))
+    Some(Entry::Read(seen.showing(columns, fidelity).undelimited()))
 }
 
 /// Where the text has this separator first, and its length there. Spaces stand for any number of them.

@@ -1,15 +1,19 @@
 //! Decides which printed values count. A record is known by its offset: it takes the value that more trustworthy files have there, unless
 //! its own demonstrably is its bytes.
 
-use super::seen::{Fidelity, Place, Printer, Seen};
+use super::seen::{Fidelity, NULL, Place, Printer, Seen};
+use super::source::NOBODY;
 use super::{Act, Logs, Row};
 use crate::event::{OpError, Scalar};
-use crate::formats::reading::Role;
+use crate::formats::reading::{Reading, Role};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// What printed a value, and its source.
+type Origin = (Printer, usize);
+
 /// The values that count at each place, each with what printed it and how well.
-type Known = FxHashMap<Place, Vec<(Scalar, Printer, Fidelity)>>;
+type Known = FxHashMap<Place, Vec<(Scalar, Origin, Fidelity)>>;
 
 /// More values at one offset prove nothing further.
 const VALUES_MAX: usize = 8;
@@ -22,7 +26,7 @@ fn sends(rows: &[Row]) -> (Known, FxHashSet<Scalar>) {
         if let Some(offset) = offset {
             let there = known.entry((key.clone(), *offset)).or_default();
             there.truncate(VALUES_MAX);
-            there.insert(0, (value.clone(), Printer::Producer, Fidelity::Bytes));
+            there.insert(0, (value.clone(), (Printer::Producer, NOBODY), Fidelity::Bytes));
         }
         if offset.is_some() || error.as_ref().is_some_and(OpError::rules_out) {
             sent.insert(value.clone());
@@ -31,9 +35,75 @@ fn sends(rows: &[Row]) -> (Known, FxHashSet<Scalar>) {
     (known, sent)
 }
 
+/// Stops trusting a reader that differs from another at every offset that they share: it may encode its values, as a REST proxy does, or
+/// have read another cluster.
+fn doubt_strangers(logs: &mut Logs) {
+    let Logs { rows, source_of, sources, .. } = logs;
+    let mut known: FxHashMap<(&Scalar, i64), Vec<(Origin, &Scalar)>> = FxHashMap::default();
+    // How many offsets two origins share, and whether they agree at any.
+    let mut pairs: BTreeMap<[Origin; 2], (u64, bool)> = BTreeMap::new();
+    // These are the same in any encoding.
+    let blanks = [NULL, ""].map(Scalar::from);
+    for row in rows.iter() {
+        let sent = match &row.act {
+            Act::Send { key, value, offset: Some(at), .. } => {
+                Some(((key, *at), Printer::Producer, value))
+            }
+            _ => None,
+        };
+        let read = row.records().iter().filter(|seen| seen.fidelity == Fidelity::Bytes);
+        let read = read.map(|seen| ((&seen.key, seen.offset), seen.by, &seen.value));
+        for (place, by, value) in read.chain(sent).filter(|(.., value)| !blanks.contains(value)) {
+            let (own, there) =
+                ((by, source_of[row.process as usize]), known.entry(place).or_default());
+            for (other, theirs) in there.iter().filter(|(other, _)| *other != own) {
+                let (shared, agree) = pairs.entry([own.min(*other), own.max(*other)]).or_default();
+                (*shared, *agree) = (*shared + 1, *agree || *theirs == value);
+            }
+            if there.len() < VALUES_MAX && !there.contains(&(own, value)) {
+                there.push((own, value));
+            }
+        }
+    }
+    let is_sender = |(by, source): Origin| {
+        by == Printer::Producer || sources[source].role == Some(Role::Producer)
+    };
+    let stranger = |([one, other], (shared, agree)): ([Origin; 2], (u64, bool))| {
+        // Any JSON with a place and a value is taken for rpk's. The lines of Kafka's own programs cannot be mistaken.
+        let guessed =
+            [one, other].into_iter().find(|(by, _)| *by == Printer::Rpk && one.0 != other.0);
+        let of_readers = [other, one].into_iter().find(|(by, _)| {
+            shared > 1
+                && !is_sender(one)
+                && !is_sender(other)
+                && matches!(by, Printer::Kcat | Printer::Rpk | Printer::Console)
+        });
+        guessed.or(of_readers).filter(|_| !agree)
+    };
+    let strangers = BTreeSet::from_iter(pairs.into_iter().filter_map(stranger));
+    for row in rows.iter_mut().take_while(|_| !strangers.is_empty()) {
+        let (Act::Poll(records), source) = (&mut row.act, source_of[row.process as usize]) else {
+            continue;
+        };
+        for seen in records.iter_mut().filter(|seen| seen.fidelity == Fidelity::Bytes) {
+            if strangers.contains(&(seen.by, source)) {
+                seen.fidelity = Fidelity::Unsure;
+            }
+        }
+    }
+}
+
 /// Gives each record the value that counts. With `whole_values` the user vouches for those of which nothing tells.
-pub(super) fn resolve(logs: &mut Logs, whole_values: bool) {
-    let Logs { rows, source_of, .. } = logs;
+pub(super) fn resolve(logs: &mut Logs, Reading { whole_values, patterns, .. }: &Reading) {
+    let whole_values = *whole_values;
+    let may_be_mistaken =
+        |by: &Printer| matches!(by, Printer::Kcat | Printer::Rpk | Printer::Console);
+    if !whole_values
+        && logs.sources.iter().any(|source| source.printers.iter().any(may_be_mistaken))
+    {
+        doubt_strangers(logs);
+    }
+    let Logs { rows, source_of, sources, .. } = logs;
     if rows.iter().flat_map(Row::records).all(|seen| seen.fidelity == Fidelity::Bytes) {
         return;
     }
@@ -61,6 +131,10 @@ pub(super) fn resolve(logs: &mut Logs, whole_values: bool) {
             _ => false,
         };
         compared.extend((is_proof || !same.is_empty()).then_some(source));
+        // However a tool converts values, it prints one record alike each time.
+        let is_uniform = patterns.len() == 1
+            && fidelity < Fidelity::Rendered
+            && !sources[source].is_application(Printer::Formatted);
         for seen in records {
             let there = known.entry(seen.place()).or_default();
             match there.first() {
@@ -71,7 +145,9 @@ pub(super) fn resolve(logs: &mut Logs, whole_values: bool) {
                 }
                 Some((.., Fidelity::Bytes)) if is_proof => {}
                 Some((.., Fidelity::Likely | Fidelity::Unsure)) if is_proof && whole_values => {}
-                Some((_, by, Fidelity::Binary))
+                Some((_, (Printer::Formatted, own), _))
+                    if is_uniform && *own == source && seen.by == Printer::Formatted => {}
+                Some((_, (by, _), Fidelity::Binary))
                     if *by == seen.by && fidelity == Fidelity::Binary => {}
                 Some((value, _, known)) => {
                     if matches!(fidelity, Fidelity::Likely | Fidelity::Unsure)
@@ -93,7 +169,7 @@ pub(super) fn resolve(logs: &mut Logs, whole_values: bool) {
             there.truncate(VALUES_MAX);
             there.push((
                 seen.value.clone(),
-                seen.by,
+                (seen.by, source),
                 if is_proof { Fidelity::Bytes } else { fidelity },
             ));
         }
@@ -109,8 +185,9 @@ fn ask(logs: &mut Logs, mut doubts: BTreeMap<usize, (Place, u64)>) {
     if let Some((source, ((key, offset), records))) = doubts.pop_first() {
         let name = &logs.sources[source].name;
         let message = format!(
-            "For {records} of the records in {name}, the first at offset {offset} of {key}, other files have another value: it was converted \
-             when it was printed, or the record was replaced. If the values are the records' bytes, say so with --assume whole-values."
+            "For {records} of the records in {name}, the first at offset {offset} of {key}, another value was seen at the same offset: it was \
+             converted or encoded when it was printed, it is of another cluster, or the record was replaced. If the values are the bytes of one \
+             topic's records, say so with --assume whole-values."
         );
         logs.ask("values-differ", message);
     }

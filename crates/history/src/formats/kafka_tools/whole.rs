@@ -27,6 +27,18 @@ pub(super) fn read(
     Ok(all)
 }
 
+/// Replaces each byte that is not UTF-8 by the replacement character and its number, so that binary values stay apart.
+pub(super) fn escaped(bytes: &[u8]) -> Cow<'_, str> {
+    std::str::from_utf8(bytes).map(Into::into).unwrap_or_else(|_| {
+        let mut text = String::new();
+        for chunk in bytes.utf8_chunks() {
+            text.push_str(chunk.valid());
+            text.extend(chunk.invalid().iter().map(|byte| format!("\u{fffd}{byte:02x}")));
+        }
+        text.into()
+    })
+}
+
 /// Reads what is not UTF-8 as Windows-1252. That has a character for every byte, so ids in any other code page stay apart too.
 pub(super) fn decoded(bytes: &[u8]) -> Cow<'_, str> {
     std::str::from_utf8(bytes).map(Into::into).unwrap_or_else(|_| {
