@@ -30,6 +30,8 @@ struct Comparison<'h> {
     matching: Matching<'h>,
     /// Whether the receiving side had caught up.
     has_ended: bool,
+    /// Whether the user said that others write to the receiving side too.
+    has_other_writers: bool,
     /// Whether the two sides have an id in common, or nothing at all was received.
     is_comparable: bool,
     /// Whether the arrival of an id shows that of its record.
@@ -124,6 +126,7 @@ impl<'h> Comparison<'h> {
             received,
             matching,
             has_ended,
+            has_other_writers: !claims.has(Claim::AllProducers),
             are_ids_sound: questions(history).iter().all(|one| one.code != "id-not-confirmed"),
             is_comparable: has_match && questions(history).is_empty(),
         }
@@ -305,11 +308,22 @@ impl<'h> Comparison<'h> {
                 "record that was received is",
                 "records that were received are",
             );
-            report.notes.push(format!(
+            let what = format!(
                 "{count} not on the sending side, such as id {} {}.",
                 self.id(first),
                 self.place(first)
-            ));
+            );
+            // They may be invented, or damaged copies of what was sent.
+            if self.has_other_writers || report.violations().next().is_some() {
+                report.notes.push(what);
+            } else {
+                let message = format!(
+                    "{what} Give everything that was sent, or say with --assume no-all-producers that others write to the receiving side too."
+                );
+                report
+                    .reason_details
+                    .push(ReasonDetail { code: "received-but-not-sent".into(), message });
+            }
         }
         if fates.lost > 0 && all.iter().all(|fate| fate.arrival.is_some() || fate.is_last) {
             let note = "Only the last records are missing. If the receiving side had not caught up, say so with --assume no-ended.";

@@ -36,6 +36,8 @@ fn the_promise_decides_what_is_a_violation() {
         ("2\n1\n3\n", "--promise order", "reordered-record"),
         ("id\n", "", "missing-record"),
         ("a\nb\n", "", "?no-id-in-common"),
+        ("1\n2\n3\n4\n", "", "?received-but-not-sent"),
+        ("1\n2\n3\n4\n", "--assume no-all-producers", "valid"),
     ] {
         assert_eq!(
             desk("1\n2\n3\n", received).result(&format!("{BOTH} {option}")),
