@@ -10,6 +10,7 @@ use crate::facts::survey::Survey;
 use crate::facts::terms::Terms;
 use crate::facts::walk::Lag;
 use crate::facts::{Context, availability, counts, recovery};
+use crate::guesses::{self, Guess};
 use crate::judgement::answer::{self, Allowances};
 use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::explain::SummaryWriter;
@@ -17,7 +18,7 @@ use crate::judgement::judge::FINDINGS;
 use crate::judgement::{Entries, Judge, conclude, confidence, goals, open, values};
 use crate::ledger::DamagedRecord;
 use crate::observations::{self, FaultTimeline, Recording, Share};
-use crate::options::{Model, Options};
+use crate::options::{Budgets, Model, Options};
 use crate::par::{self, attempt};
 use crate::report::{ContractReport, RealtimeLag, ReasonDetail, Report, RuleReport, Verdict};
 use crate::rules::{RULES, cycles};
@@ -39,7 +40,12 @@ pub fn check(history: &History, options: &Options) -> Report {
 /// Checks a history within a budget. Searches that can grow without bound call `budget` at every step, so the caller can limit
 /// their time. Everything else is near-linear in the history and ignores the budget.
 pub fn check_within(history: &History, options: &Options, budget: &mut dyn Budget) -> Report {
-    run(history, options, Extent::Report, budget)
+    if let Some(report) = of_effects(history, options) {
+        return report;
+    }
+    guesses::avoid(history, options, &mut |history, guess| {
+        run(history, options, Extent::Report(guess), budget)
+    })
 }
 
 /// Lists every record that the ledger of this history's report counts as lost or duplicated. For an application, those of all trials.
@@ -69,7 +75,8 @@ pub fn damaged_records(
 
 /// Finds and judges the anomalies that have rules. The report has no cycles, causes or ledger.
 pub(crate) fn check_rules(history: &History, options: &Options) -> Report {
-    run(history, options, Extent::Rules, &mut Limits::new(0, 0))
+    of_effects(history, options)
+        .unwrap_or_else(|| run(history, options, Extent::Rules, &mut Limits::new(0, 0)))
 }
 
 /// The report that the answers of the shards give so far, by the rows of the join.
@@ -103,18 +110,19 @@ pub(crate) struct Join<'a> {
 #[derive(Clone, Copy)]
 enum Extent<'a> {
     Rules,
-    Report,
+    /// With the guess that would decide its verdict, if there is one.
+    Report(Option<Guess<'a>>),
     Join(Join<'a>),
 }
 
 fn run(history: &History, asked: &Options, extent: Extent<'_>, budget: &mut dyn Budget) -> Report {
-    if let Some(report) = of_effects(history, asked) {
-        return report;
-    }
     // Observe.
     let join = if let Extent::Join(join) = extent { Some(join) } else { None };
     let subject = Subject::read(history, join.map(|join| join.share), asked);
-    let fit = subject.fit();
+    let mut fit = subject.fit();
+    if let Extent::Report(Some(Guess::Basic(reason))) = extent {
+        (fit.is_judged, fit.unknown) = (false, Some(reason.clone()));
+    }
     let (facts, mut draft) = par::join(
         asked.threads,
         || fit.is_kafka().then(|| attempt(|| subject.facts())),
@@ -125,6 +133,9 @@ fn run(history: &History, asked: &Options, extent: Extent<'_>, budget: &mut dyn 
     match &facts {
         Some(ctx) => draft.judge_kafka(ctx, extent, budget),
         None => draft.judge_other(&subject, &fit, budget),
+    }
+    if let Extent::Report(Some(Guess::Claim(claim, why))) = extent {
+        draft.coverage.waits_for(claim.into(), why.into());
     }
     // Explain.
     if let Some(ctx) = facts.as_ref().filter(|_| !matches!(extent, Extent::Rules)) {
@@ -267,6 +278,13 @@ impl Draft {
         coverage.noted("counts", panic);
         if let Some(reason) = &fit.unknown {
             coverage.reason(&reason.code, &reason.message);
+        }
+        let is_untimed =
+            || !history.is_timed() && (0..history.len()).all(|row| history.time(row).is_none());
+        let is_told = coverage.reasons.iter().any(|reason| reason.code == "missing-times");
+        if fit.is_kafka() && asked.budgets != Budgets::default() && !is_told && is_untimed() {
+            coverage
+                .reason("missing-times", "The events have no times, so no budget can be checked.");
         }
         if fit.model == Model::Kafka && promises.shares {
             let message = "The consumers belong to share groups, whose members take turns on a partition, so delivery of every record is \

@@ -32,7 +32,7 @@ pub(crate) struct ReadingArgs {
     /// (the same as --sent, for a file in an archive).
     #[arg(long, value_name = "[FILE=]ROLE")]
     role: Vec<FileRole>,
-    /// Unit of the times in a JSON or EDN history that another tool recorded: ns, us, ms or s [default: ns].
+    /// Unit of the times in a JSON or EDN history: ns, us, ms or s [default: what the times show].
     #[arg(long, value_name = "UNIT")]
     time_unit: Option<TimeUnit>,
 }

@@ -6,7 +6,27 @@
 //! The sources are `Errors.java` of Kafka's clients, `rd_kafka_err_descs` and `rd_kafka_handle_Produce_error` of librdkafka, and
 //! `errors.go` of Sarama.
 
-use crate::event::OpError;
+use crate::claims::{Claim, Claims};
+use crate::columns::History;
+use crate::event::{Kind, OpError};
+
+/// A message that leaves the outcome of its operation open.
+pub const OUTCOME_UNKNOWN: &str = "outcome unknown";
+
+/// The rows in which an operation that changes something is recorded as failed with an error of unknown meaning, in order. There are none if
+/// failures are claimed to be definite.
+pub fn doubtful_failures(history: &History, claims: Claims) -> impl Iterator<Item = usize> {
+    let changes = |f: &crate::F| !matches!(f.as_str(), "poll" | "read" | "get");
+    let failed = (!claims.has(Claim::DefiniteFailures))
+        .then(|| history.client_rows(changes, |kind| kind == Kind::Fail));
+    // Most failures share a few errors.
+    let mut known = std::collections::BTreeMap::new();
+    failed.into_iter().flatten().filter(move |row| {
+        let is_unrecognised =
+            || history.error(*row).is_some_and(|one| one.meaning() == Unrecognised);
+        *known.entry(history.extra_id(*row)).or_insert_with(is_unrecognised)
+    })
+}
 
 /// What an error says about the operation that ended with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -29,7 +49,7 @@ pub enum ErrorMeaning {
     TakesRecord,
     /// A database timed a statement out itself, and rolled it back. From a Kafka client it is a timeout like any other.
     StatementTimeout,
-    /// The table says nothing of the outcome, so it is what the recorder says.
+    /// The table says nothing of the outcome, so no violation may rest on a `fail` with this error.
     Unrecognised,
 }
 
@@ -74,6 +94,13 @@ const NAMES: &[(ErrorMeaning, Scope, &[&str])] = &[
         "transactional id authorization", "transactional id authorization failed",
         // The message tells why a transaction was aborted, which may well be a timeout.
         "abort", "aborted", "transaction aborted",
+        // Of the coordinator of a group, and of the controller.
+        "illegal generation", "unknown member id", "rebalance in progress", "commit failed",
+        "stale member epoch", "unstable offset commit", "non empty group", "group not empty",
+        "topic already exists", "topic exists", "topic deletion disabled",
+        // Of other systems.
+        "refused", "rejected", "unauthorized", "conflict", "deadlock", "serialization failure",
+        "rollback", "rolled back", "precondition failed",
     ]),
     (Refused, Scope::Partition, &[
         "topic authorization", "topic authorization failed", "offset metadata too large",
@@ -122,6 +149,7 @@ const PHRASES: &[(ErrorMeaning, &[&str])] = &[
         "statement timeout", "idle in transaction session timeout", "idle in transaction timeout",
     ]),
     (Ambiguous, &[
+        OUTCOME_UNKNOWN,
         // No answer came in time.
         "timeout", "timed out", "etimedout", "deadline exceeded", "user specified time limit",
         "context canceled", "wakeup exception", "purge inflight", "purged in queue", "purged in flight",

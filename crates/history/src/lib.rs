@@ -42,7 +42,7 @@ pub mod witness;
 
 mod closed;
 mod deprecated;
-mod errors;
+pub mod errors;
 mod event_json;
 mod extras;
 mod fault_cost;

@@ -252,7 +252,8 @@ fn read_one(
     }
     reading.fits(Format::Parquet, name)?;
     // A file is read by random access, not loaded whole.
-    Ok(perjury_parquet::read(reader.into_inner(), name, &options)?)
+    let history = perjury_parquet::read(reader.into_inner(), name, &options)?;
+    Ok(formats::times::in_nanoseconds(history, name)?)
 }
 
 /// The file itself, or those of a folder that hold the history: the one of a run, else the logs of clients, as in an archive.

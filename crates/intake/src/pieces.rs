@@ -34,7 +34,8 @@ fn native(path: &Path, reading: &Reading) -> Option<(Format, u64)> {
         .filter(|own| reading.format.is_none_or(|given| given == *own))?;
     let is_native =
         format == Format::Parquet || (format == Format::Jsonl && !jsonl::is_spread(&first));
-    (is_native && reading.fits(format, "").is_ok()).then_some((format, size))
+    (is_native && reading.time_unit.is_none() && reading.fits(format, "").is_ok())
+        .then_some((format, size))
 }
 
 impl Pieces {

@@ -34,7 +34,17 @@ const LAYERS: [(&str, &[&str]); 10] = [
     ("the causes", &["causes"]),
     (
         "the checks",
-        &["check", "explain", "general", "judged", "shrink", "specified", "stages", "stream"],
+        &[
+            "check",
+            "explain",
+            "general",
+            "guesses",
+            "judged",
+            "shrink",
+            "specified",
+            "stages",
+            "stream",
+        ],
     ),
     ("the deprecated aliases", &["deprecated"]),
 ];

@@ -6,9 +6,10 @@ use crate::observations::{self, Bearing, ByExtra, Details, Op, Recording, each_k
 use crate::options::Options;
 use crate::rules;
 use perjury_app_checker::Application;
+use perjury_history::formats::times;
 use perjury_history::note::{Note, RunNote};
 use perjury_history::printed::Sides;
-use perjury_history::{Event, Header, History, KeyId, Kind, MopRef, Process, Scalar};
+use perjury_history::{Event, Header, History, KeyId, Kind, MopRef, Process, Scalar, errors};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -94,6 +95,14 @@ impl Outline {
             (rules::need_whole(&history), "some of its rules have to see all of it"),
             (header.shard.is_some() || history.is_shrunk(), super::plan::INCOMPLETE),
             (!piece.is_timed(), UNTIMED),
+            (
+                piece.first() == 0 && !times::is_in_nanoseconds(piece),
+                "its times may not be nanoseconds",
+            ),
+            (
+                errors::doubtful_failures(piece, history.claims).next().is_some(),
+                "operations failed in it with errors of unknown meaning",
+            ),
             (has_misnamed_note, "a fault in it is named like an operation of clients"),
             (
                 history.has_op(|op| op == Op::DeleteTopics) || !around.recreated.is_empty(),

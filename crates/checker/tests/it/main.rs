@@ -13,6 +13,7 @@ mod fuzz;
 mod general;
 mod generated;
 mod groups;
+mod guesses;
 mod invariance;
 mod laws;
 mod ledger;

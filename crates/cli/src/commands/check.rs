@@ -19,7 +19,7 @@ use anyhow::Result;
 use chrono::FixedOffset;
 use keep::{Kept, keep, not_kept};
 use nix::sys::resource::{Resource, setrlimit};
-use perjury_checker::{Options, Report, damaged_records};
+use perjury_checker::{Options, Report, TIME_UNIT_UNKNOWN, damaged_records};
 use perjury_history::formats::Reading;
 use perjury_history::{Claim, Header, History};
 use perjury_intake::Pieces;
@@ -406,6 +406,12 @@ fn whole(
         })
     };
     let checked = Instant::now();
+    if let Some(open) = report.reason_details.iter().find(|one| one.code == TIME_UNIT_UNKNOWN) {
+        if kept.is_some() {
+            stores::there(&args.store)?.abandon(&to_save(&paths[0])?);
+        }
+        return Err(usage(format!("{}: {}", given[0].display(), open.message)));
+    }
     if args.save || kept.is_some() {
         let run = to_save(&paths[0])?;
         match save(&run, history.extras_weight(), &report) {

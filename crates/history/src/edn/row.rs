@@ -235,7 +235,7 @@ pub(crate) fn error(datum: &Value) -> Option<OpError> {
             Some(OpError { code: text(&parts[0]), message: rest.join(" ") })
         }
         other => {
-            let code = [":type", "type"].iter().find_map(|name| other.get(name));
+            let code = [":type", "type", ":code", "code"].iter().find_map(|name| other.get(name));
             let message = code.map_or_else(String::new, |_| other.to_string());
             Some(OpError { code: text(code.unwrap_or(other)), message })
         }

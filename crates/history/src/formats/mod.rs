@@ -10,7 +10,7 @@ mod read;
 mod reading;
 mod stated_model;
 mod text_log;
-pub(crate) mod times;
+pub mod times;
 mod txn_text;
 mod unnamed;
 
@@ -73,11 +73,12 @@ impl FileFormat {
         FileFormat::Parquet,
     ];
 
-    /// Whether it has operations as any recorder may write them, with times in a unit of its choice.
-    fn is_recorded(self) -> bool {
+    /// Whether its rows have times as numbers, which a recorder may have written in any unit.
+    fn has_times(self) -> bool {
         matches!(
             self,
-            FileFormat::ElleJson
+            FileFormat::Jsonl
+                | FileFormat::ElleJson
                 | FileFormat::JepsenEdn
                 | FileFormat::PorcupineKv
                 | FileFormat::KnossosEdn

@@ -1,13 +1,16 @@
 //! Hands one file or several to the reader of their format, and accounts for them.
 
 use super::accounts::{Counted, short_names};
-use super::times::Fractions;
+use super::times::{Convention, Fractions, TIME_UNIT};
 use super::{BYTE_ORDER_MARK, FileFormat, Format, Reading, SOURCE, TimeUnit, recognise};
 use super::{
     arrange, elle_json, etcd_report, intervals, kafka_tools, stated_model, text_log, txn_text,
     unnamed,
 };
+use crate::claims::{CLAIMS, Claims};
 use crate::columns::History;
+use crate::errors::doubtful_failures;
+use crate::header::Header;
 use crate::jsonl::{self, ReadOptions};
 use crate::lines::as_text;
 use crate::numbering::Numbering;
@@ -157,23 +160,31 @@ fn clients(
             client => all.push((*name, client?)),
         }
     }
-    // They share a clock, also if the times of one happen to be whole seconds.
+    // They share a clock, also if the times of one do not show their unit.
     let time_unit =
         all.iter().filter_map(|(_, read)| read.time_unit).max_by_key(|unit| unit.nanoseconds);
+    let is_unknown = |(_, read): &(&str, Read)| {
+        read.time_unit.is_none() && read.history.header.other.contains_key(TIME_UNIT)
+    };
+    let mark = all.iter().find(|one| time_unit.is_none() && is_unknown(one));
+    let mark = mark.map(|(_, read)| read.history.header.other[TIME_UNIT].clone());
     let (name, format) = (all[0].0, all[0].1.format);
     let alike = |(name, read): (_, Read)| match time_unit.filter(|_| read.time_unit != time_unit) {
-        Some(unit) => Ok((name, Fractions::default().apply(read.history, unit, name)?)),
         None => Ok((name, read.history)),
+        unit => {
+            Ok((name, Fractions::default().settle(read.history, unit, Convention::Free, name)?.0))
+        }
     };
     let clients = all.into_iter().map(alike).collect::<Result<Vec<_>, ReadError>>()?;
     let kind = ReadErrorKind::NotTogether(FileFormat::ElleJson.as_str());
-    let history = arrange::together(&clients).ok_or(ReadError {
+    let mut history = arrange::together(&clients).ok_or(ReadError {
         name: name.into(),
         line: 1,
         column: 1,
         kind,
     })?;
-    Ok(Read { history, format, time_unit })
+    history.header.other.extend(mark.map(|mark| (TIME_UNIT.to_owned(), mark)));
+    Ok(Read { history: with_claims_of(format, history), format, time_unit })
 }
 
 /// Whether a text of objects or maps may hold the operations of a history: each has a type.
@@ -255,12 +266,18 @@ fn one(
         source.consume(BYTE_ORDER_MARK.len());
     }
     let timed = |(history, numbering, fractions): (History, Numbering, Fractions)| {
-        let unit = reading
-            .time_unit
-            .map_or_else(|| fractions.unit(&history, name), |unit| Ok(Some(unit)))?;
-        let unit = unit.unwrap_or(TimeUnit::NANOSECONDS);
-        let time_unit = (0..history.len()).any(|row| history.time(row).is_some()).then_some(unit);
-        let history = recorded((fractions.apply(history, unit, name)?, numbering), format);
+        // EDN that Perjury wrote has the header of a native history.
+        let is_native = history.header.config != Header::default().config
+            || !history.header.versions.is_empty()
+            || history.header.other.contains_key(TIME_UNIT);
+        let convention = match format {
+            _ if is_native => Convention::Specified,
+            FileFormat::ElleJson => Convention::Free,
+            _ => Convention::Usual,
+        };
+        let (history, unit) = fractions.settle(history, reading.time_unit, convention, name)?;
+        let time_unit = unit.filter(|_| (0..history.len()).any(|row| history.time(row).is_some()));
+        let history = with_claims_of(format, recorded((history, numbering), format));
         Ok(Read { history, format, time_unit })
     };
     let mut history = match format {
@@ -285,7 +302,25 @@ fn one(
         history.header.other.insert(SOURCE.into(), format.as_str().into());
     }
     stated_model::adopt(&preamble, &mut history.header);
-    Ok(Read { history, format, time_unit: None })
+    if format == FileFormat::Jsonl {
+        let unit = reading.time_unit;
+        history = Fractions::default().settle(history, unit, Convention::Specified, name)?.0;
+    }
+    Ok(Read { history: with_claims_of(format, history), format, time_unit: None })
+}
+
+/// Jepsen records every error as `info` unless the test names it as a definite failure, and the errors of databases are too many for any
+/// table. So its `fail` stands, except in a history of Kafka, whose errors Perjury knows.
+fn with_claims_of(format: FileFormat, mut history: History) -> History {
+    let is_jepsens = !matches!(format, FileFormat::Jsonl | FileFormat::ElleJson);
+    if is_jepsens
+        && history.mops_len() == 0
+        && doubtful_failures(&history, Claims::of(&history.header)).next().is_some()
+    {
+        let claims = serde_json::json!({crate::Claim::DefiniteFailures.as_str(): true});
+        history.header.other.entry(CLAIMS).or_insert(claims);
+    }
+    history
 }
 
 /// Merges the logs of several clients into one order, unless their recorder numbered the rows. Otherwise records the source if

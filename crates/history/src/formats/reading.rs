@@ -27,7 +27,7 @@ pub struct Reading {
     pub sub_via: Vec<SubVia>,
     /// Whether the values in tables and in applications' logs are the records' bytes.
     pub whole_values: bool,
-    /// The unit of the times in JSON and EDN of other recorders.
+    /// The unit of the times in a history in JSON or EDN.
     pub time_unit: Option<TimeUnit>,
     /// How many threads parse a native history; 0 is 1.
     pub threads: usize,
@@ -70,7 +70,7 @@ impl Reading {
             format if self.is_of_printed() && format != FileFormat::Verifiable => {
                 "--pattern, --column and --role do"
             }
-            format if self.time_unit.is_some() && !format.is_recorded() => "--time-unit does",
+            format if self.time_unit.is_some() && !format.has_times() => "--time-unit does",
             _ => return Ok(()),
         };
         let what = format!("{option} not apply to the format {format}");
@@ -240,7 +240,17 @@ pub struct TimeUnit {
 
 impl TimeUnit {
     pub(super) const NANOSECONDS: TimeUnit = TimeUnit { nanoseconds: 1, name: "nanoseconds" };
+    const MICROSECONDS: TimeUnit = TimeUnit { nanoseconds: 1_000, name: "microseconds" };
+    const MILLISECONDS: TimeUnit = TimeUnit { nanoseconds: 1_000_000, name: "milliseconds" };
     pub(super) const SECONDS: TimeUnit = TimeUnit { nanoseconds: 1_000_000_000, name: "seconds" };
+    pub(super) const ALL: [TimeUnit; 4] =
+        [Self::NANOSECONDS, Self::MICROSECONDS, Self::MILLISECONDS, Self::SECONDS];
+}
+
+impl std::fmt::Display for TimeUnit {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name)
+    }
 }
 
 impl FromStr for TimeUnit {
@@ -249,8 +259,8 @@ impl FromStr for TimeUnit {
     fn from_str(text: &str) -> Result<Self, BadOption> {
         match text {
             "ns" => Ok(TimeUnit::NANOSECONDS),
-            "us" => Ok(TimeUnit { nanoseconds: 1_000, name: "microseconds" }),
-            "ms" => Ok(TimeUnit { nanoseconds: 1_000_000, name: "milliseconds" }),
+            "us" => Ok(TimeUnit::MICROSECONDS),
+            "ms" => Ok(TimeUnit::MILLISECONDS),
             "s" => Ok(TimeUnit::SECONDS),
             _ => Err(BadOption(format!("{text:?} is not a unit; there are ns, us, ms and s"))),
         }

@@ -32,6 +32,10 @@ pub(super) const HEADER: &[(&str, &str)] = &[
     ("shard", "Written by Perjury: which shard of a history this is."),
     ("source", "The format that the history was converted from, where that decides its claims."),
     (
+        "time_unit",
+        "Written by Perjury: `unknown` if the converted file did not show the unit of its times, and `ns` if they only look like Unix times.",
+    ),
+    (
         "presets",
         "What Perjury itself has set on `brokers`, `topic` and `clients`. Only tickets show it.",
     ),

@@ -35,7 +35,9 @@ pub(super) fn keep(args: &Args, name: &str, reading: &Reading, options: &[String
         Some(history) => (history, None),
         None => with_original(args, reading)?,
     };
-    let same = same.filter(|_| options.is_empty() && args.broker_log.is_empty());
+    let same = same.filter(|_| {
+        options.is_empty() && args.broker_log.is_empty() && reading.time_unit.is_none()
+    });
     let mut history = completed(history, args, reading)?;
     history.header.check_options.extend_from_slice(options);
     fits_pages(&history)?;

@@ -170,6 +170,46 @@ fn the_unit_of_times_does_not_follow_from_their_spelling() {
 }
 
 #[test]
+fn a_unit_of_time_that_decides_the_verdict_is_asked_for_and_then_kept() {
+    let rows = |begin: i64| {
+        let send = |n: i64| json!([["send", "t-0", [n, n]]]);
+        let polled = json!([["poll", {"t-0": [[0, 0], [1, 1]]}]]);
+        let all = [
+            (0, "invoke", "send", json!([["send", "t-0", 0]])),
+            (5, "ok", "send", send(0)),
+            (10, "invoke", "send", json!([["send", "t-0", 1]])),
+            (90_010, "ok", "send", send(1)),
+            (90_020, "invoke", "poll", json!([["poll"]])),
+            (90_025, "ok", "poll", polled),
+        ];
+        let row = |(index, (time, kind, f, value)): (usize, (i64, _, _, _))| {
+            format!(
+                "{}\n",
+                json!({"index": index, "time": begin + time, "process": 0, "type": kind, "f": f, "value": value})
+            )
+        };
+        String::from_iter(all.into_iter().enumerate().map(row))
+    };
+    let native =
+        format!("{}\n{}", r#"{"perjury":"history","format":"1.0"}"#, rows(1_790_000_000_000));
+    let desk = Desk::with(&[("h.json", &rows(0)), ("unix.jsonl", &native)]);
+    let budget = "--budget gap_ms=1000";
+    assert_eq!(desk.result("h.json"), "valid");
+    desk.refuses(&format!("h.json {budget} --keep kept"), "--time-unit");
+    assert!(!desk.0.path().join("store/latest").exists());
+    assert!(desk.run("convert h.json h.jsonl").status.success());
+    desk.refuses(&format!("h.jsonl {budget} --shards 2"), "--time-unit");
+    for line in [
+        "h.jsonl --time-unit ms --keep kept",
+        "store/latest",
+        "unix.jsonl",
+        "unix.jsonl --shards 2",
+    ] {
+        assert_eq!(desk.result(&format!("{line} {budget}")), "availability-gap", "{line}");
+    }
+}
+
+#[test]
 fn the_model_that_a_jepsen_log_states_is_the_default_for_its_run() {
     let rows = [
         "0 :invoke :txn [[:r 1 nil] [:w 1 2]]",

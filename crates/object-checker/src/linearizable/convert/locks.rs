@@ -145,8 +145,12 @@ fn end(history: &History, call: &Call<'_>) -> Result<Option<u64>, Malformed> {
     let row = usize::try_from(call.invoke).unwrap_or_default();
     let extensions = history.extra(row).map(|extra| &extra.ext);
     let fields = [call.asked.as_object(), extensions, call.answered.as_object()];
-    let Some(lease) = fields.into_iter().flatten().flatten().find_map(lease) else {
+    let Some((length, unit)) = fields.into_iter().flatten().flatten().find_map(lease) else {
         return Ok(None);
+    };
+    let Some(lease) = unit.map(|unit| length.saturating_mul(unit)) else {
+        let what = "its lock has a time limit without a unit; name the field like ttl_ms or ttl_s";
+        return Err(Malformed::new(row, what));
     };
     let Some(end) = history.time(row).map(|asked| asked.saturating_add(lease)) else {
         return Err(Malformed::new(row, "its lock has a time limit, and no row has a time"));
@@ -156,19 +160,18 @@ fn end(history: &History, call: &Call<'_>) -> Result<Option<u64>, Malformed> {
     Ok(Some(first as u64))
 }
 
-/// How many nanoseconds this field says that an owner may have the lock. Without a unit they are milliseconds.
-fn lease((name, value): (&String, &Value)) -> Option<i64> {
+/// The number in this field if it limits how long an owner may have the lock, and the nanoseconds of its unit if its name has one.
+fn lease((name, value): (&String, &Value)) -> Option<(i64, Option<i64>)> {
+    const UNITS: [(&[&str], i64); 4] = [
+        (&["-s", "_s", "sec", "secs", "seconds"], 1_000_000_000),
+        (&["ms", "millis", "milliseconds"], 1_000_000),
+        (&["-us", "_us", "micros", "microseconds"], 1_000),
+        (&["ns", "nanos", "nanoseconds"], 1),
+    ];
     let name = name.to_ascii_lowercase();
     let is_limit = (name.contains("lease") && !name.ends_with("id")) || name.contains("ttl");
-    let is_in = |units: &[&str]| units.iter().any(|unit| name.ends_with(unit));
-    let unit = if is_in(&["ns", "nanos"]) {
-        1
-    } else if !is_in(&["ms", "millis"]) && is_in(&["-s", "_s", "secs", "seconds"]) {
-        1_000_000_000
-    } else {
-        1_000_000
-    };
-    value.as_i64().filter(|_| is_limit).map(|n| n.saturating_mul(unit))
+    let unit = UNITS.iter().rfind(|(endings, _)| endings.iter().any(|end| name.ends_with(end)));
+    Some((value.as_i64().filter(|_| is_limit)?, unit.map(|(_, nanoseconds)| *nanoseconds)))
 }
 
 /// The acquires whose owners later learned that they had lost the lock, by their invocations.
