@@ -98,9 +98,10 @@ fn event(
         fields.shift_remove(*name.unwrap_or(&names[0])).unwrap_or(Value::Null)
     };
     any(&["index"]);
-    // A time that is not a number, such as a date, adds nothing to the order of rows.
+    // A time that is not a number, such as a date, adds nothing to the order of rows. Protobuf writes long numbers as strings.
     let time = any(&["time", "timestamp", "ts"]);
-    let time = time.as_number().and_then(|time| fractions.whole(builder.len(), time));
+    let time = time.as_number().cloned().or_else(|| time.as_str()?.parse().ok());
+    let time = time.and_then(|time| fractions.whole(builder.len(), &time));
     let process = process(&any(&PROCESS), builder);
     let function = any(&FUNCTION);
     let kind = kind(&any(&["type"]))?;

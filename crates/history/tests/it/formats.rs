@@ -412,3 +412,12 @@ fn a_torn_end_is_remembered_in_every_form() {
         assert_eq!(again.header, torn.header);
     }
 }
+
+#[test]
+fn a_time_may_be_a_number_in_a_string() {
+    let rows = r#"{"process":0,"type":"invoke","f":"read","time":"1790000000000"}
+{"process":0,"type":"ok","f":"read","time":"1790000000005"}
+"#;
+    let history = perjury_history::formats::read_any(rows.as_bytes(), "h", None).unwrap();
+    assert_eq!(history.time(1), Some(1_790_000_000_005_000_000));
+}
