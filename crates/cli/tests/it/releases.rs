@@ -1,14 +1,16 @@
 //! What earlier releases wrote still opens. Each folder of `tests/releases` is one release; `cargo xtask release` adds the next.
 
+mod builds;
+
 use crate::support::service::Service;
-use crate::support::{latest, perjury, stderr, stdout, turn};
+use crate::support::{binary, ended, latest, perjury, stderr, stdout, turn};
 use perjury_cluster::ProcessIdentity;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
 
 /// A release, with one of its archives unpacked.
 struct Release {
@@ -54,7 +56,7 @@ fn releases(archive: &str) -> Vec<Release> {
         Release { folder, copy }
     };
     let folders = entries(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases"));
-    assert!(folders.len() >= 5, "{folders:?}");
+    assert!(folders.len() >= 6, "{folders:?}");
     folders.into_iter().map(unpack).collect()
 }
 
@@ -79,12 +81,38 @@ impl Release {
     }
 
     fn campaigns(&self) -> Vec<PathBuf> {
-        entries(&self.store().join(".campaigns")).into_iter().filter(|path| path.is_dir()).collect()
+        entries(&self.store().join(".campaigns"))
+            .into_iter()
+            .filter(|path| path.is_dir() && name(path) != "gone")
+            .collect()
+    }
+
+    /// Runs a command on a machine that has the release's named clusters.
+    fn perjury(&self, args: &[&str]) -> Output {
+        let clusters = Some(self.copy.path().join("clusters.toml")).filter(|file| file.exists());
+        ended(binary().envs(clusters.map(|file| ("PERJURY_CLUSTERS", file))).args(args))
+    }
+
+    /// Serves the store, with a new token for reading.
+    fn served(&self, options: &[&str], log: &Path) -> Service {
+        let store = self.store();
+        let token = stdout(&perjury(&[
+            "token",
+            "create",
+            "new",
+            "--role",
+            "read",
+            "--store",
+            text(&store),
+        ]));
+        let mut service = Service::logging(&store, options, fs::File::create(log).unwrap().into());
+        service.login_url = service.at(&format!("/login?token={}", token.trim()));
+        service
     }
 
     /// What a command prints about the store. It must succeed without a warning.
     fn says(&self, args: &[&str]) -> String {
-        let output = perjury(&[args, &["--store", text(&self.store())]].concat());
+        let output = self.perjury(&[args, &["--store", text(&self.store())]].concat());
         assert_eq!((output.status.code(), stderr(&output).as_str()), (Some(0), ""), "{args:?}");
         stdout(&output)
     }
@@ -136,12 +164,12 @@ fn stores_are_listed_with_their_findings() {
                 // A finding of several runs names only the last.
                 let signature = format!(" {} ", line["findings"][0]["signature"].as_str().unwrap());
                 let is_shared =
-                    |entry: &&str| entry.contains(&signature) && entry.contains("in 2 of");
+                    |entry: &&str| entry.contains(&signature) && !entry.contains("in 1 of");
                 let entry = findings.lines().find(|entry| entry.contains(&id));
                 let entry = entry.or(findings.lines().find(is_shared)).expect(&findings);
                 let of_application = format!("app:{} ", line["name"].as_str().unwrap());
-                // A finding that was marked as fixed is commented out, so that it fails a check again.
-                let is_fixed = entry.contains("# fixed");
+                // A finding that is fixed is commented out, so that it fails a check again.
+                let is_fixed = entry.contains("# fixed") || entry.contains("# gone");
                 assert_eq!(entry.starts_with("# "), is_fixed, "{entry}");
                 assert_eq!(
                     entry.trim_start_matches("# ").starts_with(&of_application),
@@ -150,7 +178,12 @@ fn stores_are_listed_with_their_findings() {
                 );
                 let again = perjury(&["check", text(&run), "--known", text(&known)]);
                 let said = stderr(&again);
-                assert_eq!(said.starts_with("known "), !is_fixed, "{id}: {said}");
+                // A line for a kind of cluster also matches the named clusters of that kind.
+                let kind = line["cluster"].as_str().and_then(|cluster| cluster.split(' ').next());
+                let is_of_kind =
+                    |other: &str| other.split(' ').next() == kind && other.contains(&signature);
+                let is_known = !is_fixed || findings.lines().any(is_of_kind);
+                assert_eq!(said.starts_with("known "), is_known, "{id}: {said}");
             }
         }
         let stored = |file: &str| release.store().join(file).exists();
@@ -161,8 +194,9 @@ fn stores_are_listed_with_their_findings() {
             assert!(release.says(&["token", "list"]).contains("ci\tread"));
         }
         let campaigns = release.says(&["campaign", "list"]);
-        let is_waiting =
-            ["queued\t0 of 2", "paused\t0 of 1"].iter().any(|it| campaigns.contains(it));
+        let is_waiting = ["queued\t0 of 2", "paused\t0 of 1", "incomplete\t1 of 1"]
+            .iter()
+            .any(|it| campaigns.contains(it));
         assert!(campaigns.contains("done\t2 of 2") && is_waiting, "{campaigns}");
         let listed: Vec<Value> =
             serde_json::from_str(&release.says(&["campaign", "list", "-o", "json"])).unwrap();
@@ -190,7 +224,8 @@ fn histories_keep_their_verdicts_and_bundles_verify() {
             }
             assert_eq!(violations(&new), violations(&old), "{history:?}");
         }
-        let others = ["application.zip", "watch.zip"].map(|name| release.folder.join(name));
+        let others =
+            ["application.zip", "watch.zip", "protocol.zip"].map(|name| release.folder.join(name));
         for bundle in others
             .into_iter()
             .filter(|zip| zip.exists())
@@ -253,18 +288,7 @@ fn stores_are_served() {
             release.says(&["campaign", "pause", name(&campaign)]);
         }
         let log = release.copy.path().join("log");
-        let store = release.store();
-        let token = stdout(&perjury(&[
-            "token",
-            "create",
-            "new",
-            "--role",
-            "read",
-            "--store",
-            text(&store),
-        ]));
-        let mut service = Service::logging(&store, &[], fs::File::create(&log).unwrap().into());
-        service.login_url = service.at(&format!("/login?token={}", token.trim()));
+        let service = release.served(&[], &log);
         let get = |path: &str| {
             let (status, body) = service.get(&format!("/api/v1/{path}"));
             assert_eq!(status, 200, "{path} of {:?}: {body}", release.folder);
@@ -275,9 +299,17 @@ fn stores_are_served() {
         for run in
             get("runs")["runs"].as_array().unwrap().iter().filter(|run| run["name"] == "nightly")
         {
+            // Releases up to 0.5.0 recorded only the version.
             let (_, version) = run["cluster"].as_str().unwrap().split_once(' ').unwrap();
+            let provenance =
+                release.store().join(run["id"].as_str().unwrap()).join("provenance.json");
+            let build = if provenance.exists() {
+                json_in(&provenance)["build"].take()
+            } else {
+                json!(version)
+            };
             assert!(
-                run["build"] == version && grids.contains(&format!("\"label\":\"{version}\"")),
+                run["build"] == build && grids.contains(&format!("\"label\":{build}")),
                 "{run}"
             );
         }
@@ -307,7 +339,11 @@ fn stores_are_served() {
             let shown = get(&format!("calibrations/{}", name(&calibration)));
             assert!(holds(&shown, &json_in(&calibration.join("calibration.json"))), "{shown}");
         }
-        assert_eq!(get("trends?name=nightly")["points"].as_array().unwrap().len(), 2);
+        // A trend also has the runs that were deleted.
+        let gone = fs::read_to_string(release.store().join(".campaigns/gone/nightly.jsonl"));
+        let gone = gone.unwrap_or_default().lines().filter(|line| !line.is_empty()).count();
+        let nightly = entries(&release.store().join("nightly")).len() + gone;
+        assert_eq!(get("trends?name=nightly")["points"].as_array().unwrap().len(), nightly);
         drop(service);
         assert_eq!(fs::read_to_string(log).unwrap(), "", "{:?}", release.folder);
     }
@@ -324,12 +360,24 @@ fn plans_are_replayed() {
         }
         for campaign in release.campaigns().into_iter().filter(|campaign| !is_audit(campaign)) {
             let file = campaign.join("plan.toml");
-            let plans =
-                json_of(&["campaign", "run", "--dry-run", text(&file), "--store", text(&store)]);
-            assert_eq!(plans["runs"].as_array().unwrap().len(), runs_of(&campaign));
+            let plans: Value = stdout(&release.perjury(&[
+                "campaign",
+                "run",
+                "--dry-run",
+                text(&file),
+                "--store",
+                text(&store),
+            ]))
+            .parse()
+            .unwrap();
+            // Of an uploaded campaign, not all runs may have arrived.
+            let planned = json_in(&campaign.join("campaign.json"))["shards"]["total_runs"].as_u64();
+            let count = plans["runs"].as_array().unwrap().len() as u64;
+            assert_eq!(count, planned.unwrap_or(runs_of(&campaign) as u64));
         }
-        let old = release.run("nightly");
-        let replayed = perjury(&["replay", text(&old), "--store", text(&store)]);
+        // An earlier one may be of a build with a bug.
+        let old = entries(&store.join("nightly")).pop().unwrap();
+        let replayed = release.perjury(&["replay", text(&old), "--store", text(&store)]);
         // On a busy machine so short a run may show too little.
         assert!(matches!(replayed.status.code(), Some(0 | 2)), "{}", stderr(&replayed));
         let new = latest(&store);
