@@ -3,6 +3,8 @@
 //! A URL names one object, or a prefix that holds a run directory or the logs of clients. Objects are downloaded into anonymous
 //! temporary files. Of a run in segments only a few are on disk at a time. Credentials come from the environment.
 
+mod transport;
+
 use futures::{StreamExt, TryStreamExt};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
@@ -19,12 +21,9 @@ use std::path::Path;
 use tokio::runtime::{Builder, Runtime};
 use url::Url;
 
-/// A download may take any time as long as bytes arrive. Plain HTTP is used only if the configured endpoint says so.
-const CLIENT: [(ClientConfigKey, &str); 3] = [
-    (ClientConfigKey::Timeout, "24h"),
-    (ClientConfigKey::ReadTimeout, "60s"),
-    (ClientConfigKey::AllowHttp, "true"),
-];
+/// A download may take any time as long as bytes arrive.
+const TIMEOUTS: [(ClientConfigKey, &str); 2] =
+    [(ClientConfigKey::Timeout, "24h"), (ClientConfigKey::ReadTimeout, "60s")];
 /// Enough for a passing failure, and few enough that a wrong endpoint is reported in seconds.
 const RETRIES: usize = 4;
 
@@ -54,6 +53,9 @@ pub enum BucketError {
     /// A variable of the environment is malformed.
     #[error("{0} must be {1}")]
     Variable(&'static str, &'static str),
+    /// The endpoint in this variable has no TLS, and the credentials are a token.
+    #[error("{0}: {why}. Without TLS, only keys that sign requests can be used", why = perjury_secrets::ClearText)]
+    ClearText(&'static str),
     /// The storage is not configured, cannot be reached, or refuses.
     #[error("cannot read {url}: {why}. {advice}")]
     Refused {
@@ -119,10 +121,12 @@ struct Bucket<'a> {
 
 /// The builders of the three stores have the same methods, and no trait in common.
 macro_rules! store {
-    ($builder:ty, $key:ty, $url:expr) => {{
+    ($builder:ty, $key:ty, $url:expr, $client:expr) => {{
         let retry = RetryConfig { max_retries: RETRIES, ..RetryConfig::default() };
         let mut builder = <$builder>::from_env().with_url($url).with_retry(retry);
-        for (key, value) in CLIENT {
+        for (key, value) in
+            TIMEOUTS.map(|(key, value)| (key, value.to_owned())).into_iter().chain($client)
+        {
             builder = builder.with_config(<$key>::Client(key), value);
         }
         builder.build().map(|store| Box::new(store) as Box<dyn ObjectStore>)
@@ -138,6 +142,7 @@ impl<'a> Bucket<'a> {
         let (scheme, root) =
             ObjectStoreScheme::parse(&parsed).map_err(|_| BucketError::NoBucket)?;
         check_variables()?;
+        let client = transport::settings(&scheme, &|name| std::env::var(name).ok())?;
         // It fails only if a provider is installed already.
         #[expect(
             deprecated,
@@ -145,12 +150,14 @@ impl<'a> Bucket<'a> {
         )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let (store, advice) = match scheme {
-            ObjectStoreScheme::AmazonS3 => (store!(AmazonS3Builder, AmazonS3ConfigKey, url), S3),
+            ObjectStoreScheme::AmazonS3 => {
+                (store!(AmazonS3Builder, AmazonS3ConfigKey, url, client), S3)
+            }
             ObjectStoreScheme::GoogleCloudStorage => {
-                (store!(GoogleCloudStorageBuilder, GoogleConfigKey, url), GOOGLE)
+                (store!(GoogleCloudStorageBuilder, GoogleConfigKey, url, client), GOOGLE)
             }
             ObjectStoreScheme::MicrosoftAzure => {
-                (store!(MicrosoftAzureBuilder, AzureConfigKey, url), AZURE)
+                (store!(MicrosoftAzureBuilder, AzureConfigKey, url, client), AZURE)
             }
             _ => return Err(BucketError::NoBucket),
         };

@@ -1,11 +1,31 @@
-//! The certificates that trackers and webhooks may have.
+//! The client that sends tokens to trackers, webhooks and Perjury servers, and the certificates that it trusts.
 
+use perjury_secrets::{ClearText, Transport};
 use rustls::CertificateError;
+use ureq::Agent;
+use ureq::config::ConfigBuilder;
 use ureq::tls::{Certificate, TlsConfig};
+use ureq::typestate::AgentScope;
+
+/// A client for requests with a secret to this server. It follows no redirect, and returns every status as a response.
+///
+/// # Errors
+/// [`ClearText`] if others could read the requests.
+pub fn client(url: &str) -> Result<ConfigBuilder<AgentScope>, ClearText> {
+    let config = match Transport::to(url)? {
+        Transport::Encrypted => Agent::config_builder().https_only(true),
+        Transport::Loopback => Agent::config_builder().proxy(None),
+    };
+    Ok(config
+        .tls_config(trust())
+        .max_redirects(0)
+        .http_status_as_error(false)
+        .user_agent(concat!("perjury/", env!("CARGO_PKG_VERSION"))))
+}
 
 /// Trusts Mozilla's roots, which are built in, and the system's. As with OpenSSL, `SSL_CERT_FILE` and `SSL_CERT_DIR` say where the
 /// system's are.
-pub fn trust() -> TlsConfig {
+fn trust() -> TlsConfig {
     let system = rustls_native_certs::load_native_certs();
     for error in &system.errors {
         tracing::warn!(%error, "some trusted certificates cannot be read");

@@ -7,7 +7,7 @@
 //! - [`verify`] checks either using only the file: hashes, signature, and the verdict recomputed from the contained history.
 //!   It reports exactly what was changed: the file of the bundle, the part of the page, the operation. That another version of
 //!   the checker judges the history differently is reported separately, and is not a change.
-//! - [`ticket`] turns a report into requests to bug trackers, and [`https`] decides whose certificates they trust.
+//! - [`ticket`] turns a report into requests to bug trackers, and [`https`] has the client that sends them.
 //!
 //! All input is untrusted: archives are read within limits, and every byte of one is accounted for.
 //!

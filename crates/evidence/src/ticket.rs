@@ -263,8 +263,8 @@ impl Target {
         if rest.contains(['?', '#']) || rest.chars().any(|c| c.is_whitespace() || c.is_control()) {
             return bad_url("give only the address, without a query, fragment or spaces");
         }
-        if plain.is_some() && !is_loopback(authority) {
-            return bad_url("the token would be sent in clear text: use https://");
+        if perjury_secrets::Transport::to(trimmed).is_err() {
+            return bad_url(perjury_secrets::ClearText::WHY);
         }
         let target = Target {
             tracker,
@@ -445,15 +445,6 @@ impl Target {
             Body::File { field, name: bundle.file_name.clone(), bytes: bundle.bytes.clone() };
         Some(Request { method: "POST", url, headers, body })
     }
-}
-
-/// Whether the host of `host[:port]` is this machine.
-fn is_loopback(authority: &str) -> bool {
-    let host = match authority.strip_prefix('[') {
-        Some(six) => six.split(']').next().unwrap_or_default(),
-        None => authority.split(':').next().unwrap_or_default(),
-    };
-    host == "localhost" || host.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 #[cfg(test)]

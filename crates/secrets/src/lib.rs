@@ -16,10 +16,12 @@
 mod environment;
 mod harmless;
 mod private;
+mod transport;
 
 pub use environment::{Environment, unmask};
 pub use harmless::{is_error_name, is_harmless};
 pub use private::{LEFT_OUT, MARKS, Private};
+pub use transport::{ClearText, Transport};
 
 use base64::Engine as _;
 use regex::{Captures, Regex};

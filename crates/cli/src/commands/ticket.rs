@@ -108,7 +108,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         }
         return Ok(ExitCode::from(exit::VALID));
     }
-    let sender = Sender::new(args.tracker)?;
+    let sender = Sender::new(args.tracker, &args.url)?;
     let target = sender.with_site(target);
     let file = args.out.clone().unwrap_or_else(|| made.file_name.clone().into());
     // Before the ticket, so that none names evidence that does not exist.
@@ -182,16 +182,11 @@ struct Sender {
 }
 
 impl Sender {
-    fn new(tracker: Tracker) -> Result<Sender> {
+    fn new(tracker: Tracker, url: &str) -> Result<Sender> {
         let token = token(tracker)?;
         let user = tracker.user_variable().and_then(|name| std::env::var(name).ok());
-        let config = Agent::config_builder()
-            .timeout_global(Some(ANSWER_TIME_MAX))
-            .tls_config(https::trust())
-            // A redirect could carry the token elsewhere.
-            .max_redirects(0)
-            .http_status_as_error(false)
-            .user_agent(concat!("perjury/", env!("CARGO_PKG_VERSION")));
+        let config = https::client(url.trim()).map_err(|why| usage(why.to_string()))?;
+        let config = config.timeout_global(Some(ANSWER_TIME_MAX));
         let user = user.as_deref().filter(|u| !u.is_empty());
         Ok(Sender {
             tracker,

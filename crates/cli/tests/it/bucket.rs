@@ -164,3 +164,31 @@ fn an_endpoint_without_its_scheme_is_named() {
     assert!(stderr(&output).contains("AWS_ENDPOINT_URL must be a URL"), "{}", stderr(&output));
     assert_eq!(output.status.code(), Some(254));
 }
+
+#[test]
+fn a_session_token_goes_to_no_other_machine_and_to_no_proxy_in_clear_text() {
+    let (folder, proxy) =
+        (tempfile::tempdir().unwrap(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let server = Server::start(run_in_segments(&folder.path().join("run")));
+    proxy.set_nonblocking(true).unwrap();
+    let check = |endpoint: &str| {
+        let mut command = binary();
+        command.env("AWS_ENDPOINT_URL", endpoint).env_remove("NO_PROXY").env_remove("no_proxy");
+        for name in ["ALL_PROXY", "HTTP_PROXY", "http_proxy"] {
+            command.env(name, format!("http://{}", proxy.local_addr().unwrap()));
+        }
+        command.env("AWS_ACCESS_KEY_ID", KEY_ID).env("AWS_SECRET_ACCESS_KEY", "the-secret");
+        ended(command.env("AWS_SESSION_TOKEN", TOKEN).args(["check", "s3://runs/nightly/one"]))
+    };
+    let refused = check("http://storage.invalid:9000");
+    assert!(
+        stderr(&refused).contains("AWS_ENDPOINT_URL: a secret would be sent in clear text"),
+        "{}",
+        stderr(&refused)
+    );
+    assert_eq!(
+        (refused.status.code(), check(&server.endpoint).status.code()),
+        (Some(254), Some(1))
+    );
+    assert!(proxy.accept().is_err());
+}

@@ -3,7 +3,7 @@
 use super::resolve;
 use openssl::base64::{decode_block, encode_block};
 use parking_lot::Mutex;
-use perjury_secrets::Private;
+use perjury_secrets::{Private, Transport};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -50,6 +50,13 @@ impl Source {
             return Err(format!(
                 "OAUTHBEARER needs {ENDPOINT} with {ID} and {SECRET}, or {COMMAND}"
             ));
+        }
+        // Said before any client starts. An address that is only referred to is checked when it is used.
+        if let Some(url) = properties
+            .get(ENDPOINT)
+            .filter(|url| !has(COMMAND) && !perjury_secrets::is_reference(url))
+        {
+            transport_to(url)?;
         }
         let own = properties.iter().filter(|(name, _)| name.starts_with("sasl.oauthbearer."));
         Ok(Source(own.map(|(name, value)| (name.clone(), value.clone())).collect()))
@@ -123,6 +130,10 @@ impl Source {
             .timeout_global(Some(LIMIT))
             .http_status_as_error(false)
             .max_redirects(0);
+        let agent = match transport_to(&url)? {
+            Transport::Encrypted => agent,
+            Transport::Loopback => agent.proxy(None),
+        };
         let mut form = vec![("grant_type", "client_credentials".to_owned())];
         form.extend(self.get(SCOPE)?.map(|scope| ("scope", scope)));
         let request =
@@ -136,6 +147,10 @@ impl Source {
         };
         Ok((token.to_owned(), answer["expires_in"].as_u64().map(Duration::from_secs)))
     }
+}
+
+fn transport_to(endpoint: &str) -> Result<Transport, String> {
+    Transport::to(endpoint).map_err(|why| format!("{ENDPOINT}: {why}"))
 }
 
 /// Whether the endpoint is a `file:` URL, which holds the token. With a client id, it is a reference to the endpoint's address.
@@ -213,6 +228,16 @@ mod tests {
         );
         let source = Source::of(&super::super::jaas::properties(&jaas).unwrap()).unwrap();
         assert_eq!(source.token().unwrap().text, "abc");
+    }
+
+    #[test]
+    fn the_clients_secret_goes_to_no_other_machine_in_clear_text() {
+        let of = |url: &str| {
+            let given = [(ENDPOINT, url), (ID, "a"), (SECRET, "env:B")];
+            Source::of(&given.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
+        };
+        assert!(of("http://login.invalid/token").unwrap_err().contains("clear text"));
+        assert!(of("https://login.invalid/token").is_ok() && of("http://localhost:1/").is_ok());
     }
 
     #[test]
