@@ -17,7 +17,7 @@ inputs:
 
 outputs:
   exit-code:
-    description: 0 valid, 1 invalid, 2 unknown.
+    description: 0 valid, 1 invalid, 2 unknown, 130 interrupted, 254 wrong input, 255 Perjury itself failed.
     value: ${{ steps.test.outputs.exit-code }}
   evidence:
     description: A directory with one evidence file for each run.

@@ -273,7 +273,7 @@ impl Campaign {
     pub(crate) fn update_state(&mut self, wanted: RequestedState) {
         let counts = self.counts();
         if let Some(shards) = &self.shards {
-            self.state = shards.state(counts, Utc::now());
+            self.state = shards.state(counts, wanted, Utc::now());
             return;
         }
         if wanted == RequestedState::Cancel && counts.running == 0 {

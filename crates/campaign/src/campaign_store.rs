@@ -40,8 +40,8 @@ pub enum CampaignStoreError {
         /// The requested identifier.
         id: String,
     },
-    /// The campaign cannot be paused or cancelled here.
-    #[error("other machines execute the campaign {id}; stop their jobs instead")]
+    /// The campaign cannot be paused or resumed here.
+    #[error("other machines execute the campaign {id}, so it can only be cancelled")]
     Remote {
         /// Its identifier.
         id: String,
@@ -261,13 +261,13 @@ impl CampaignStore {
     /// [`CampaignStoreError::NoSuchCampaign`] or [`CampaignStoreError::Json`].
     pub fn load(&self, id: &str) -> Result<Campaign, CampaignStoreError> {
         let mut campaign: Campaign = self.read(id, "campaign.json")?;
-        if !campaign.state.is_over() {
+        if !campaign.state.is_over() || campaign.state == CampaignState::Incomplete {
             campaign.update_state(self.requested_state(id));
         }
         Ok(campaign)
     }
 
-    /// The submitted plan file.
+    /// The submitted plan file, with its private text. Others get [`public_plan`](crate::public_plan) of it.
     ///
     /// # Errors
     /// [`CampaignStoreError::NoSuchCampaign`].
@@ -337,8 +337,11 @@ impl CampaignStore {
         wanted: RequestedState,
     ) -> Result<Campaign, CampaignStoreError> {
         let campaign = self.load(id)?;
-        if !campaign.state.is_over() && self.requested_state(id) != RequestedState::Cancel {
-            if campaign.shards.is_some() {
+        // An incomplete campaign goes on if a shard returns, so it can still be cancelled.
+        let is_open = !campaign.state.is_over()
+            || (campaign.state == CampaignState::Incomplete && wanted == RequestedState::Cancel);
+        if is_open && self.requested_state(id) != RequestedState::Cancel {
+            if campaign.shards.is_some() && wanted != RequestedState::Cancel {
                 return Err(CampaignStoreError::Remote { id: id.to_owned() });
             }
             campaign

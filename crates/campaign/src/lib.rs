@@ -16,6 +16,7 @@ mod grid;
 mod matrix;
 mod nearest;
 mod overview;
+mod public_plan;
 mod queue;
 mod retention;
 pub mod shards;
@@ -40,6 +41,7 @@ pub use matrix::{
     parse as parse_plan, plan_schema, resolve as resolve_plan, runs_of,
 };
 pub use overview::{Before, Cell, Column, Facts, Overview, RunFacts, Setting, SettingChange};
+pub use public_plan::public_plan;
 pub use queue::{Change, Queue, Until};
 pub use retention::{expired, policy, prune};
 pub use size_limit::disk_usage;

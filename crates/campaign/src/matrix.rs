@@ -220,6 +220,13 @@ pub fn parse(text: &str) -> Result<CampaignPlan, PlanError> {
         let message = format!("the plan has {} bytes; the limit is {PLAN_BYTES_MAX}", text.len());
         return Err(PlanError::new("", message, "split the campaign"));
     }
+    if let Some(at) = text.lines().position(|line| line.contains(perjury_privacy::LEFT_OUT)) {
+        let message = "a private value was left out of this copy of the plan";
+        return Err(PlanError {
+            line: Some(at + 1),
+            ..PlanError::new("", message, "write it again")
+        });
+    }
     toml::from_str(text).map_err(|e| {
         let line = e.span().map(|span| {
             let before = text.get(..span.start).unwrap_or(text);

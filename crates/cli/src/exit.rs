@@ -1,4 +1,4 @@
-//! All exit codes. The numbers are Jepsen's.
+//! All exit codes. The numbers are Jepsen's, where it has one.
 
 use perjury_checker::Verdict;
 use std::process::ExitCode;
@@ -9,6 +9,8 @@ pub(crate) const VALID: u8 = 0;
 pub(crate) const INVALID: u8 = 1;
 /// No conclusion is possible, and the report says why.
 pub(crate) const UNKNOWN: u8 = 2;
+/// A signal stopped a campaign or an audit, which can be continued. Shells report Ctrl-C with this number.
+pub(crate) const INTERRUPTED: u8 = 130;
 /// Bad arguments or bad input.
 pub(crate) const USAGE: u8 = 254;
 /// Perjury itself failed, without a verdict.

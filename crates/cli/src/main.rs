@@ -43,7 +43,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Tests Kafka-compatible clusters: injects faults while clients write and read, and reports every broken promise.
 ///
-/// Exit codes: 0 valid, 1 invalid, 2 unknown, 254 bad arguments or input, 255 Perjury itself failed.
+/// Exit codes: 0 valid, 1 invalid, 2 unknown, 130 an interrupted campaign or audit, 254 bad arguments or input, 255 Perjury itself failed.
 #[derive(Parser)]
 #[command(name = "perjury", version = env!("PERJURY_VERSION"))]
 struct Args {

@@ -27,6 +27,25 @@ impl fmt::Display for Access {
 }
 
 impl Access {
+    /// What it is, without private text. A server shows its refusals to others than the plan's author.
+    pub(crate) fn without_private_text(&self) -> String {
+        let Access { kind, what } = self;
+        match *kind {
+            "program"
+            | "file of commands and programs"
+            | "compose file"
+            | "container"
+            | "file of client properties"
+            | "cluster at"
+            | "faults"
+            | "working directory" => self.to_string(),
+            "environment variable" | "setting of the nodes" | "client property" => {
+                format!("{kind} {}", what.split('=').next().unwrap_or_default())
+            }
+            _ => (*kind).to_owned(),
+        }
+    }
+
     /// A program that is started.
     #[must_use]
     pub fn program(path: &Path) -> Access {

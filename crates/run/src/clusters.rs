@@ -173,7 +173,7 @@ impl Clusters {
         &self,
         accesses: impl Iterator<Item = &'a Access>,
     ) -> Result<(), String> {
-        let named: Vec<String> = accesses.map(Access::to_string).collect();
+        let named: Vec<String> = accesses.map(Access::without_private_text).collect();
         if named.is_empty() {
             return Ok(());
         }

@@ -185,6 +185,21 @@ impl ApiError {
         )
     }
 
+    /// A file from which the private text of its plan cannot be left out.
+    pub(crate) fn private_file() -> ApiError {
+        ApiError::new(
+            StatusCode::FORBIDDEN,
+            "forbidden",
+            "this file holds command lines or private properties of the run's plan",
+            "With the role run, add ?include_private=true to the address.",
+        )
+    }
+
+    /// It was cancelled, which is final.
+    pub(crate) fn gone(message: impl Into<String>, hint: impl Into<String>) -> ApiError {
+        ApiError::new(StatusCode::GONE, "gone", message, hint)
+    }
+
     /// A share link that has ended, or that this server did not make.
     pub(crate) fn bad_share() -> ApiError {
         ApiError::new(
@@ -357,7 +372,7 @@ impl From<CampaignStoreError> for ApiError {
                 ApiError::not_found(e.to_string(), "The list of campaigns is at /api/v1/campaigns.")
             }
             CampaignStoreError::Remote { .. } => {
-                ApiError::conflict(e.to_string(), "It ends when its shards have stopped reporting.")
+                ApiError::conflict(e.to_string(), "Cancel it, or stop the jobs of its shards.")
             }
             CampaignStoreError::Full(_) => {
                 ApiError::conflict(e.to_string(), "Cancel a campaign, or wait.")

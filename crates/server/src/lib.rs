@@ -18,6 +18,7 @@ mod judge;
 mod lanes;
 mod live;
 mod long;
+mod private_text;
 mod requests;
 mod routes;
 mod schema;
@@ -51,7 +52,7 @@ use tower_http::catch_panic::CatchPanicLayer;
 use tower_http::compression::CompressionLayer;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use webhook::Outbox;
+use webhook::{Outbox, Receiver, Topic};
 
 pub use access::{NewToken, Role, TokenError, TokenInfo, Tokens};
 pub use connections::Limits;
@@ -225,6 +226,14 @@ pub enum ServeError {
         /// The system's answer.
         source: std::io::Error,
     },
+    /// The address of a receiver of messages cannot be used.
+    #[error("--{option}: {why}")]
+    Receiver {
+        /// The option that names it.
+        option: &'static str,
+        /// What is wrong.
+        why: String,
+    },
     /// Everybody who reaches this address would be an admin.
     #[error(
         "without a token the server listens only on loopback, and {0} is not a loopback address: leave out --no-token, or bind it to 127.0.0.1"
@@ -252,9 +261,9 @@ pub struct Server {
     local: SocketAddr,
     state: AppState,
     /// The messages about runs that break a promise.
-    of_runs: Option<Outbox>,
+    of_runs: Option<Receiver>,
     /// The messages about campaigns.
-    of_campaigns: Option<Outbox>,
+    of_campaigns: Option<Receiver>,
     /// How links to this server begin.
     public_url: Arc<str>,
 }
@@ -294,25 +303,32 @@ impl Server {
     }
 
     /// This address receives a JSON POST when a run breaks a promise.
-    #[must_use]
-    pub fn with_webhook(mut self, url: Option<String>) -> Server {
-        self.of_runs = url.map(|url| Outbox::new(self.state.store.root(), "runs", url.into()));
-        self
+    ///
+    /// # Errors
+    /// [`ServeError::Receiver`] for an address on another machine without TLS.
+    pub fn with_webhook(mut self, url: Option<&str>) -> Result<Server, ServeError> {
+        self.of_runs = url.map(|url| self.receiver(Topic::Runs, url)).transpose()?;
+        Ok(self)
+    }
+
+    fn receiver(&self, topic: Topic, url: &str) -> Result<Receiver, ServeError> {
+        Receiver::new(Outbox::of(self.state.store.root(), topic), url)
+            .map_err(|why| ServeError::Receiver { option: topic.option(), why })
     }
 
     /// This address receives a JSON POST when a campaign has ended. Its links begin with `public_url`, or else with the address that the
     /// server listens on.
     ///
     /// # Errors
-    /// [`ServeError::Campaigns`] when the campaigns that have ended before cannot be marked.
+    /// As [`Server::with_webhook`], and [`ServeError::Campaigns`] when the campaigns that have ended before cannot be marked.
     pub fn with_notify(
         mut self,
-        url: Option<String>,
+        url: Option<&str>,
         public_url: Option<&str>,
     ) -> Result<Server, ServeError> {
         let Some(url) = url else { return Ok(self) };
+        self.of_campaigns = Some(self.receiver(Topic::Campaigns, url)?);
         webhook::digests::skip_the_past(self.state.queue.campaigns())?;
-        self.of_campaigns = Some(Outbox::new(self.state.store.root(), "campaigns", url.into()));
         self.public_url =
             public_url.map_or(self.public_url, |url| url.trim_end_matches('/').into());
         Ok(self)
@@ -390,13 +406,14 @@ impl Server {
         chores.spawn(look_at_all(Arc::clone(&state.index)));
         chores.spawn(routes::retention::keep(state.clone(), stop.clone()));
         chores.spawn(routes::timetables::follow(state.clone()));
-        if let Some(outbox) = self.of_runs {
-            chores.spawn(webhook::watch(state.clone(), outbox.clone()));
-            chores.spawn(outbox.deliver());
+        if let Some(receiver) = self.of_runs {
+            let state = state.clone();
+            chores.spawn(receiver.serve(move |outbox| webhook::watch(state, outbox)));
         }
-        if let Some(outbox) = self.of_campaigns {
-            chores.spawn(webhook::digests::watch(state.clone(), outbox.clone(), self.public_url));
-            chores.spawn(outbox.deliver());
+        if let Some(receiver) = self.of_campaigns {
+            let (state, base) = (state.clone(), self.public_url);
+            chores
+                .spawn(receiver.serve(move |outbox| webhook::digests::watch(state, outbox, base)));
         }
         let limits = state.limits;
         let mut serving =

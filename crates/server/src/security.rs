@@ -23,7 +23,7 @@ const HEADERS: [(HeaderName, &str); 6] = [
 
 /// Refuses requests for other hosts and puts the security headers on every answer, errors included.
 pub(crate) async fn guard(State(state): State<AppState>, request: Request, next: Next) -> Response {
-    let method = request.method().clone();
+    let (method, is_over_tls) = (request.method().clone(), is_over_tls(&request));
     let mut response = if let Some(host) = refused_host(&state, &request) {
         ApiError::wrong_host(&host).into_response()
     } else if request.uri().path_and_query().is_some_and(|a| a.as_str().len() > ADDRESS_BYTES_MAX) {
@@ -36,7 +36,20 @@ pub(crate) async fn guard(State(state): State<AppState>, request: Request, next:
     for (name, value) in HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
+    // Otherwise the browser would send its session with any http:// link to this host.
+    if let Some(cookie) = response.headers_mut().get_mut(header::SET_COOKIE).filter(|_| is_over_tls)
+        && let Ok(secure) = HeaderValue::from_bytes(&[cookie.as_bytes(), b"; Secure"].concat())
+    {
+        *cookie = secure;
+    }
     response
+}
+
+/// Whether a reverse proxy says that its client uses TLS.
+fn is_over_tls(request: &Request) -> bool {
+    let said = |name: &str| request.headers().get(name).and_then(|value| value.to_str().ok());
+    said("x-forwarded-proto").is_some_and(|schemes| schemes.starts_with("https"))
+        || said("forwarded").is_some_and(|hops| hops.contains("proto=https"))
 }
 
 /// The host that the request names, if this server does not answer for it. Browsers always name one; what names none is

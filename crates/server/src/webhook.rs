@@ -1,10 +1,12 @@
 //! Notifies the administrator's webhook when a run breaks a promise: once while it is in progress, and once with its verdict.
 //! Runs are unaware of it. A message goes to a chat or a pager, so it has no private text.
 
+mod delivery;
 pub(crate) mod digests;
 mod outbox;
 
-pub(crate) use outbox::Outbox;
+pub(crate) use delivery::Receiver;
+pub(crate) use outbox::{Outbox, Topic, Undelivered};
 
 use crate::AppState;
 use crate::live::Tail;
@@ -14,6 +16,7 @@ use chrono::{TimeDelta, Utc};
 use perjury_privacy::{Filter, LEFT_OUT};
 use perjury_store::{RunAnswer, RunDir, RunFinding, RunLedger, RunQuery};
 use serde::Serialize;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -97,18 +100,23 @@ struct Runs {
 
 /// Looks at the runs in progress for ever. Nothing here waits for the address.
 pub(crate) async fn watch(state: AppState, outbox: Outbox) {
-    let mut runs = Runs::default();
+    let (mut runs, mut unwritten) = (Runs::default(), Vec::new());
     loop {
         let (looking, outbox) = (state.clone(), outbox.clone());
-        let notify = move |message: Message| {
-            let name = format!("{}-{}", message.event, message.run.replace('/', "-"));
-            if let Err(error) = outbox.put(&name, &message) {
-                tracing::warn!(%error, run = message.run, "cannot keep a message for the webhook");
-            }
-        };
+        let looked = tokio::task::spawn_blocking(move || {
+            let messages = RefCell::new(unwritten);
+            let runs = look(&looking, runs, &|message| messages.borrow_mut().push(message));
+            // On a full disk they wait in memory.
+            let mut messages = messages.into_inner();
+            messages.retain(|message: &Message| {
+                let name = format!("{}-{}", message.event, message.run.replace('/', "-"));
+                let put = outbox.put(&name, message);
+                put.inspect_err(|error| tracing::warn!(%error, run = message.run, "cannot keep a message for the webhook")).is_err()
+            });
+            (runs, messages)
+        });
         // After a panic it begins anew.
-        let looked = tokio::task::spawn_blocking(move || look(&looking, runs, &notify));
-        runs = looked.await.unwrap_or_default();
+        (runs, unwritten) = looked.await.unwrap_or_default();
         tokio::time::sleep(EVERY).await;
     }
 }

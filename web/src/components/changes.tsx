@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { service } from "../api/client";
-import type { DigestEntry, ListedChange } from "../api/types";
+import type { DigestEntry, ListedChange, Undelivered } from "../api/types";
 import { plural } from "../lib/format";
 import { remember, seenBefore } from "../lib/seen";
 import { useFetch } from "../lib/use-fetch";
@@ -54,6 +54,17 @@ function Folded({ what, entries }: { what: string; entries: ListedChange[] }) {
   );
 }
 
+/** Without this notice, a receiver that refuses its messages looks like a quiet night. */
+function UndeliveredNotice({ of: { receiver, waiting, failed, failed_in, problem } }: { of: Undelivered }) {
+  return (
+    <p class="notice" role="alert" data-testid="undelivered">
+      The receiver of <code>--{receiver}</code> has not accepted {plural(waiting + failed, "message")}.
+      {problem && ` ${waiting} will be sent again. The last attempt failed: ${problem}.`}
+      {failed > 0 && ` The store keeps the ${failed} that the server has given up on in ${failed_in}.`}
+    </p>
+  );
+}
+
 /** The top of the first page. */
 export function WhatChanged() {
   const { data, error, reload } = useFetch("changes", (s) => service.changes(s), 10_000);
@@ -61,7 +72,8 @@ export function WhatChanged() {
   const ids = data?.changes.map((change) => change.id) ?? [];
   useEffect(() => remember(ids, "next visit"), [data]);
   if (error) return <Problem error={error} retry={reload} />;
-  if (data === null || data.changes.length + data.grids.length === 0) return null;
+  const undelivered = data?.undelivered ?? [];
+  if (data === null || data.changes.length + data.grids.length + undelivered.length === 0) return null;
   const news = data.changes.filter((change) => !seen.has(change.id));
   const markSeen = () => {
     remember(ids, "now");
@@ -70,6 +82,9 @@ export function WhatChanged() {
   return (
     <div class="what-changed">
       <section aria-labelledby="since" data-testid="since">
+        {undelivered.map((one) => (
+          <UndeliveredNotice key={one.receiver} of={one} />
+        ))}
         <div class="page-head">
           <h2 id="since">Since you last looked</h2>
           {news.length > 0 && (

@@ -169,13 +169,14 @@ const WORDS = { pause: "Pause", resume: "Resume", cancel: "Cancel it for good" }
 
 function Steering({ campaign, reload }: { campaign: CampaignDetail; reload: () => void }) {
   const [asking, setAsking] = useState(false);
-  if (!OPEN.has(campaign.state) || campaign.uploaded || !may("run")) return null;
+  if (!OPEN.has(campaign.state) || !may("run")) return null;
   const { id, counts } = campaign;
   if (asking) {
     return (
       <div class="notice confirm" role="alertdialog" aria-label="Cancel this campaign?" aria-describedby="cancel-means">
         <p id="cancel-means">
           A cancelled campaign cannot be resumed.{" "}
+          {campaign.uploaded && "No further run is accepted, and its shards stop when they next report. "}
           {counts.running > 0 && "The current run stops early, and is checked. "}
           {counts.queued > 0 && `${plural(counts.queued, "queued run")} will never start. `}Recorded runs are kept.
         </p>
@@ -190,7 +191,7 @@ function Steering({ campaign, reload }: { campaign: CampaignDetail; reload: () =
   }
   return (
     <div class="take-tools">
-      <Steer id={id} what={campaign.state === "paused" ? "resume" : "pause"} done={reload} />
+      {!campaign.uploaded && <Steer id={id} what={campaign.state === "paused" ? "resume" : "pause"} done={reload} />}
       <button type="button" class="button" onClick={() => setAsking(true)}>
         Cancel …
       </button>

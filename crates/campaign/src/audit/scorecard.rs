@@ -218,7 +218,8 @@ impl Scorecard {
     }
 
     /// The same without private text, which the reason why a run was inconclusive may quote.
-    pub(super) fn exported(&self) -> Scorecard {
+    #[must_use]
+    pub fn exported(&self) -> Scorecard {
         let mut card = self.clone();
         let (remarks, breaches): (Vec<_>, Vec<_>) =
             card.rows.iter_mut().map(|row| (&mut row.remark, &mut row.breach)).unzip();

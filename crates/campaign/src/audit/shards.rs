@@ -2,6 +2,7 @@
 
 use super::behaviour::Behaviour;
 use super::{Audit, TIME_LIMIT_MAX, Turn};
+use crate::public_plan::public_run_plan;
 use crate::shards::Shard;
 use perjury_run::Span;
 use perjury_store::RunDir;
@@ -34,6 +35,16 @@ impl Audit {
         Some(AuditTurn { took_ms: turn.outcome.take()?.took_ms, turn })
     }
 
+    /// The same without the private text of its plans, to be sent to a server.
+    #[must_use]
+    pub fn without_private_text(&self) -> Audit {
+        Audit {
+            bases: self.bases.iter().filter_map(public_run_plan).collect(),
+            sequences: self.sequences.as_ref().and_then(public_run_plan),
+            ..self.clone()
+        }
+    }
+
     /// The audit of so many shards like this one, before any run.
     pub(crate) fn for_shards(&self, count: u32) -> Audit {
         Audit {
@@ -42,7 +53,7 @@ impl Audit {
             survey: None,
             turns: Vec::new(),
             behaviour: Behaviour::default(),
-            ..self.clone()
+            ..self.without_private_text()
         }
     }
 

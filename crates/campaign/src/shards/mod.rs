@@ -3,12 +3,13 @@
 //! A shard sends a [`ShardReport`] when it begins, once a minute, and when it ends. Each run is an archive with a [`RunEntry`] in it. A run is
 //! known by its [`Place`], so every request can be repeated, and a shard that starts again leaves out what the server has.
 
+mod claims;
 mod receive;
 
 pub use receive::{UploadError, Uploads};
 
 use crate::audit::{Audit, AuditTurn};
-use crate::campaign::{Campaign, CampaignState, Counts, RunState};
+use crate::campaign::{Campaign, CampaignState, Counts, RequestedState, RunState};
 use crate::matrix::{CampaignPlan, Resolved, Seeds};
 use chrono::{DateTime, Utc};
 use perjury_checker::Verdict;
@@ -143,6 +144,9 @@ pub struct Shards {
     finished: BTreeSet<u32>,
     /// The campaign is incomplete if no shard has reported by then.
     deadline: DateTime<Utc>,
+    /// The hashes of the histories that have arrived.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    hashes: BTreeSet<String>,
 }
 
 impl Shards {
@@ -163,10 +167,16 @@ impl Shards {
         }
     }
 
-    pub(crate) fn state(&self, counts: Counts, now: DateTime<Utc>) -> CampaignState {
+    pub(crate) fn state(
+        &self,
+        counts: Counts,
+        wanted: RequestedState,
+        now: DateTime<Utc>,
+    ) -> CampaignState {
         match (self.missing().is_empty(), counts.interrupted) {
             (true, 0) => CampaignState::Done,
             (true, _) => CampaignState::Interrupted,
+            (false, _) if wanted == RequestedState::Cancel => CampaignState::Cancelled,
             (false, _) if now < self.deadline => CampaignState::Running,
             (false, _) => CampaignState::Incomplete,
         }
@@ -178,7 +188,7 @@ impl Shards {
 pub struct ShardReport {
     /// The campaign's name.
     pub name: String,
-    /// Its plan file. The server shows it, and executes nothing of it.
+    /// Its plan file, without private text. The server shows it, and executes nothing of it.
     pub toml: String,
     /// How many shards there are.
     pub shards: u32,

@@ -3,11 +3,13 @@
 //! As in the queue, a run's identifier is written into `campaign.json` before its directory exists. So an upload that is repeated after
 //! a crash finds either no directory, or exactly one that counts.
 
+use super::claims::{Claims, Seeding};
 use super::{BadShard, ENTRY_FILE, Place, RunEntry, Shard, ShardReceipt, ShardReport, Shards};
-use crate::campaign::{Campaign, CampaignRun, RequestedState, RunState};
+use crate::campaign::{Campaign, CampaignRun, CampaignState, RequestedState, RunState};
 use crate::campaign_store::{CampaignStore, CampaignStoreError};
 use crate::digest::Digest;
 use crate::matrix::RUNS_MAX;
+use crate::public_plan::public_plan;
 use chrono::{TimeDelta, Utc};
 use perjury_checker::Verdict;
 use perjury_store::{
@@ -31,6 +33,9 @@ pub enum UploadError {
     /// The request contradicts what other shards have said.
     #[error("another shard of this execution has {0}")]
     Differs(&'static str),
+    /// Somebody has cancelled the campaign on the server.
+    #[error("the campaign {0} was cancelled")]
+    Cancelled(String),
     /// The request makes no sense.
     #[error("{0}")]
     Invalid(String),
@@ -97,7 +102,7 @@ impl Uploads {
             // The plans of an audit's shards differ in their seeds.
             (
                 shards.total_runs != report.total_runs
-                    || (report.audit.is_none() && toml != report.toml),
+                    || (report.audit.is_none() && public_plan(&toml) != public_plan(&report.toml)),
                 "another plan",
             ),
         ] {
@@ -153,14 +158,13 @@ impl Uploads {
     /// # Errors
     /// [`UploadError`] when the directory is no finished run of this campaign, or the store fails.
     pub fn add(&self, key: &str, place: Place, dir: &RunDir) -> Result<ShardReceipt, UploadError> {
-        let (entry, _lock) = (take_entry(dir)?, self.lock()?);
+        let (claims, _lock) = (Claims::of(take_entry(dir)?, dir)?, self.lock()?);
         if let Some(receipt) = self.find(key, place)? {
             return Ok(receipt);
         }
         let (mut campaign, store) = (self.load(key)?, self.campaigns.store());
-        if entry.turn.is_some() != campaign.audit.is_some() {
-            return Err(UploadError::Differs("another plan"));
-        }
+        self.compare(&claims, &campaign, place)?;
+        let Claims { entry, provenance: own, hash, .. } = claims;
         // A crash may have left this place reserved, with or without a directory. The new upload replaces both.
         let reserved = campaign.runs.iter().position(|run| run.place == Some(place));
         let reserved = reserved.and_then(|at| campaign.runs.remove(at).run?.parse::<RunId>().ok());
@@ -170,7 +174,6 @@ impl Uploads {
         });
         stray.map_or(Ok(()), |id| store.remove_run(&id))?;
         let status = dir.status()?.ok_or_else(|| invalid("the run has no status.json"))?;
-        let own = dir.provenance()?.unwrap_or_default();
         let purpose = if entry.turn.as_ref().is_some_and(|turn| turn.is_repetition()) {
             Purpose::Replay
         } else {
@@ -219,8 +222,33 @@ impl Uploads {
             );
         }
         campaign.runs.push(run);
+        if let Some(shards) = &mut campaign.shards {
+            shards.hashes.extend(hash);
+        }
         self.save(&mut campaign)?;
         Ok(receipt(&campaign, place.shard))
+    }
+
+    /// Refuses a run that does not belong at this place, or that counts in any campaign already.
+    fn compare(
+        &self,
+        claims: &Claims,
+        campaign: &Campaign,
+        place: Place,
+    ) -> Result<(), UploadError> {
+        if claims.entry.turn.is_some() != campaign.audit.is_some() {
+            return Err(UploadError::Differs("another plan"));
+        }
+        if let Some(why) = claims.mismatch(campaign, &self.campaigns.toml(&campaign.id)?, place) {
+            return Err(invalid(why));
+        }
+        let Some(hash) = &claims.hash else { return Ok(()) };
+        let has_it =
+            |other: &Campaign| other.shards.iter().any(|shards| shards.hashes.contains(hash));
+        match self.campaigns.list().into_iter().find(has_it) {
+            Some(other) => Err(invalid(format!("the campaign {} has this run already", other.id))),
+            None => Ok(()),
+        }
     }
 
     fn create(&self, key: &str, report: &ShardReport) -> Result<Campaign, UploadError> {
@@ -228,6 +256,13 @@ impl Uploads {
             || report.total_runs > Some(RUNS_MAX)
         {
             return Err(invalid(format!("a campaign is an audit, or has up to {RUNS_MAX} runs")));
+        }
+        if let Some(runs) = report.total_runs
+            && Seeding::of(&report.toml, runs).is_none()
+        {
+            return Err(invalid(format!(
+                "the seeds and repeats of the plan do not make {runs} runs"
+            )));
         }
         let Provenance { build, commit, job_url, .. } = report.provenance.clone().checked();
         let (count, total_runs, now) = (report.shards, report.total_runs, Utc::now());
@@ -240,19 +275,21 @@ impl Uploads {
                 total_runs,
                 finished: [].into(),
                 deadline: now + self.patience,
+                hashes: [].into(),
             }),
             ..Campaign::new(&report.name, &[], now)
         };
         campaign.update_state(RequestedState::Run);
         // A key without its campaign is as good as none, so the key is written first.
         write_whole(&self.pointer(key)?, campaign.id.as_bytes())?;
-        Ok(self.campaigns.insert(campaign, &report.toml, &[])?)
+        Ok(self.campaigns.insert(campaign, &public_plan(&report.toml), &[])?)
     }
 
     fn load(&self, key: &str) -> Result<Campaign, UploadError> {
         let id = fs::read_to_string(self.pointer(key)?).map_err(|_| UploadError::Unknown)?;
         match self.campaigns.load(&id) {
             Err(CampaignStoreError::NoSuchCampaign { .. }) => Err(UploadError::Unknown),
+            Ok(one) if one.state == CampaignState::Cancelled => Err(UploadError::Cancelled(one.id)),
             loaded => Ok(loaded?),
         }
     }
@@ -265,7 +302,7 @@ impl Uploads {
         });
         campaign.runs.iter_mut().enumerate().for_each(|(index, run)| run.index = index);
         campaign.shards.iter_mut().for_each(|shards| shards.deadline = Utc::now() + self.patience);
-        campaign.update_state(RequestedState::Run);
+        campaign.update_state(self.campaigns.requested_state(&campaign.id));
         self.campaigns.save(campaign)
     }
 

@@ -111,7 +111,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
             own = own.and(campaign::verdict_of_replays(&campaigns, campaign, &Known::default()));
         }
     }
-    Ok(exit::of(ended.verdict(own, &campaigns)?))
+    Ok(ended.code(exit::of(ended.verdict(own, &campaigns)?)))
 }
 
 /// Prints scorecards, and returns their worst verdict.

@@ -1,5 +1,6 @@
 //! `perjury campaign`: many runs from one plan file.
 
+mod archive;
 mod launch;
 mod upload;
 mod waiting;
@@ -459,10 +460,10 @@ fn resume(campaigns: &CampaignStore, args: &ResumeArgs, quiet: bool) -> Result<E
         let agreed = consent::agreed(plans.iter(), &clusters, &BTreeSet::new(), args.yes)?;
         let campaign = campaigns.request(id, RequestedState::Run)?;
         output::write(&format!("{id}\t{}", campaign.state.as_str()))?;
-        wait(campaigns, id, (clusters, agreed), None, quiet)?;
+        let is_interrupted = wait(campaigns, id, (clusters, agreed), None, quiet)?;
         return conclude(
             campaigns,
-            &Ended::plainly(campaigns.load(id)?),
+            &Ended::plainly(campaigns.load(id)?, is_interrupted),
             (&known, &args.fail_on),
             quiet,
         );
@@ -521,7 +522,8 @@ fn conclude(
         worst = card.verdict;
     }
     let worst = worst.and(verdict_of_replays(campaigns, &campaign, known));
-    Ok(fail_on.code_of(ended.verdict(worst, campaigns)?, fates, exceptions))
+    let code = fail_on.code_of(ended.verdict(worst, campaigns)?, fates, exceptions);
+    Ok(ended.code(code))
 }
 
 /// Invalid if a replay before the campaign has shown a violation. An inconclusive replay only fails to verify a fix.

@@ -162,7 +162,6 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
             .await
             .map_err(|e| usage(e.to_string()))?
             .with_clusters(clusters)
-            .with_webhook(args.webhook.clone())
             .with_tracker(tracker)
             .with_checker(std::env::current_exe()?, args.upload_memory)
             .with_retention(
@@ -170,7 +169,12 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
                 args.service.max_size.map(|size| size.as_u64()),
             )
             .with_shard_timeout(args.service.shard_timeout.map_or(SHARD_TIMEOUT, |span| span.0))
-            .with_notify(args.service.notify.clone(), args.service.public_url.as_deref())?;
+            .with_webhook(args.webhook.as_deref())
+            .and_then(|server| {
+                server
+                    .with_notify(args.service.notify.as_deref(), args.service.public_url.as_deref())
+            })
+            .map_err(|e| usage(e.to_string()))?;
         let server = if args.no_token {
             server.without_token().map_err(|e| usage(e.to_string()))?
         } else {

@@ -97,6 +97,11 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
+    /// Whether it has sent a token that this server does not know.
+    fn has_wrong_token(&self) -> bool {
+        self.by_header && self.role.is_none()
+    }
+
     /// The key under which its requests are counted.
     pub(crate) fn client_key(&self) -> ClientKey {
         self.token.clone().map_or(ClientKey::Address(self.address), ClientKey::Token)
@@ -157,11 +162,15 @@ pub(crate) async fn gate(
     let caller = state.identify(request.headers(), client);
     // Signing in counts wrong tokens by itself.
     let is_login = method == Method::POST && path == "/api/v1/session";
-    if (path.starts_with("/api/") || path == "/metrics")
-        && !is_login
-        && let Err(error) = state.rates.admit(caller.client_key())
-    {
-        return error.into_response();
+    if (path.starts_with("/api/") || path == "/metrics") && !is_login {
+        let key = if caller.has_wrong_token() {
+            ClientKey::WrongToken(client)
+        } else {
+            caller.client_key()
+        };
+        if let Err(error) = state.rates.admit(key) {
+            return error.into_response();
+        }
     }
     if let Err(error) = check(&state, &caller, &method, &path, request.headers()) {
         return error.into_response();
@@ -179,7 +188,13 @@ fn check(
 ) -> Result<(), ApiError> {
     let writes = !matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
     let Requirement::Role(needed) = need(method, path) else { return Ok(()) };
-    let Some(role) = caller.role else { return Err(ApiError::unauthorized()) };
+    let Some(role) = caller.role else {
+        return Err(if caller.has_wrong_token() {
+            ApiError::wrong_token()
+        } else {
+            ApiError::unauthorized()
+        });
+    };
     if role < needed {
         return Err(ApiError::forbidden(role.as_str(), needed.as_str()));
     }
@@ -230,8 +245,10 @@ impl AppState {
         };
         if let Some(given) = headers.get(header::AUTHORIZATION) {
             let token = given.to_str().ok().and_then(|v| v.strip_prefix("Bearer "));
+            // Another scheme, such as a proxy's own login, is no guess at a token.
+            let by_header = token.is_some();
             let token = token.and_then(|t| self.tokens.find(t.trim()));
-            return Caller { by_header: true, ..token.map_or(nobody.clone(), bearer) };
+            return Caller { by_header, ..token.map_or(nobody.clone(), bearer) };
         }
         if let Some(session) = self.sessions.of(headers)
             && let Some(token) = self.sessions.token_of(&session)

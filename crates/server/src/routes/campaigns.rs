@@ -3,6 +3,7 @@
 use super::evidence::saved;
 use crate::AppState;
 use crate::error::ApiError;
+use crate::private_text::{filter_campaign, filter_conclusion, filter_digest};
 use crate::routes::params::{At, Body, InRun, QueryParams, given};
 use crate::routes::plans::{PlanText, refused, resolve};
 use axum::Json;
@@ -14,10 +15,10 @@ use perjury_campaign::audit::{Scorecard, markdown};
 use perjury_campaign::shrink::{ShrinkPlan, ShrinkResult};
 use perjury_campaign::{
     Campaign, CampaignRun, CampaignState, CampaignStore, Counts, Digest, Overview, RequestedState,
-    Submission,
+    Submission, public_plan,
 };
 use perjury_checker::ledger::Tone;
-use perjury_store::{Estimate, Provenance};
+use perjury_store::{Estimate, Index, Provenance};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -102,6 +103,7 @@ pub(crate) struct CampaignList {
 pub(crate) struct CampaignDetail {
     #[serde(flatten)]
     summary: CampaignSummary,
+    /// Its plan file, without private text.
     toml: String,
     overview: Overview,
     /// Its result so far, if it is an audit.
@@ -147,8 +149,10 @@ pub(crate) async fn list(
         let mut all = campaigns.list();
         all.retain(|one| query.run.is_none() || one.runs.iter().any(|own| own.run == query.run));
         index.refresh_unless_full()?;
-        let line = |campaign: &Campaign| -> Result<ListedCampaign, ApiError> {
-            let (conclusion, tone) = Overview::conclude(campaign, &index)?;
+        let line = |campaign: &mut Campaign| -> Result<ListedCampaign, ApiError> {
+            filter_campaign(campaign, campaigns.store());
+            let (mut conclusion, tone) = Overview::conclude(campaign, &index)?;
+            filter_conclusion(&mut conclusion, campaign);
             Ok(ListedCampaign {
                 summary: CampaignSummary::of(campaign),
                 conclusion,
@@ -157,7 +161,7 @@ pub(crate) async fn list(
                 verdict: Scorecard::of(campaign).map(|card| card.verdict.to_string()),
             })
         };
-        let items = all.iter().skip(offset).take(limit).map(line).collect::<Result<_, _>>()?;
+        let items = all.iter_mut().skip(offset).take(limit).map(line).collect::<Result<_, _>>()?;
         Ok(Json(CampaignList { items, total: all.len(), offset, limit }))
     })
     .await
@@ -198,23 +202,35 @@ pub(crate) async fn show(
 ) -> Result<Json<CampaignDetail>, ApiError> {
     let index = Arc::clone(&state.index);
     on_campaigns(&state, move |campaigns| {
-        let (campaign, toml) = (campaigns.load(&id)?, campaigns.toml(&id)?);
-        let overview = Overview::read(&campaign, campaigns, &index)?;
-        let summary = CampaignSummary::of(&campaign);
+        let (campaign, overview) = with_overview(campaigns, &id, &index)?;
+        let mut digest =
+            (!campaign.is_repetition()).then(|| Digest::read(&campaign, &index)).transpose()?;
+        digest.iter_mut().for_each(|digest| filter_digest(digest, &campaign, campaigns.store()));
         Ok(Json(CampaignDetail {
-            summary,
-            toml,
+            summary: CampaignSummary::of(&campaign),
+            toml: public_plan(&campaigns.toml(&id)?),
             overview,
-            scorecard: Scorecard::of(&campaign),
+            scorecard: Scorecard::of(&campaign).map(|card| card.exported()),
             shrink: ShrinkResult::of(&campaign),
-            digest: (!campaign.is_repetition())
-                .then(|| Digest::read(&campaign, &index))
-                .transpose()?,
+            digest,
             replays: campaign.replays,
             runs: campaign.runs,
         }))
     })
     .await
+}
+
+/// A campaign and its overview, without private text.
+fn with_overview(
+    campaigns: &CampaignStore,
+    id: &str,
+    index: &Index,
+) -> Result<(Campaign, Overview), ApiError> {
+    let mut campaign = campaigns.load(id)?;
+    filter_campaign(&mut campaign, campaigns.store());
+    let mut overview = Overview::read(&campaign, campaigns, index)?;
+    filter_conclusion(&mut overview.conclusion, &campaign);
+    Ok((campaign, overview))
 }
 
 /// The form of a scorecard.
@@ -261,8 +277,8 @@ pub(crate) async fn markdown_of(
 ) -> Result<Response, ApiError> {
     let index = Arc::clone(&state.index);
     on_campaigns(&state, move |campaigns| {
-        let campaign = campaigns.load(&id)?;
-        let text = Overview::read(&campaign, campaigns, &index)?.markdown(&campaign);
+        let (campaign, overview) = with_overview(campaigns, &id, &index)?;
+        let text = overview.markdown(&campaign);
         Ok(saved(text.into(), "text/markdown; charset=utf-8", &format!("{id}.md")))
     })
     .await
@@ -305,7 +321,7 @@ pub(crate) async fn resume(
     steer(&state, id, RequestedState::Run).await
 }
 
-/// Cancels a campaign. The run in progress is stopped early and checked; the others never start.
+/// Cancels a campaign. The run in progress is stopped early and checked; the others never start. Of an uploaded campaign, no further run is accepted.
 #[utoipa::path(post, path = "/campaigns/{id}/cancel", tag = "campaigns", params(("id", description = "the campaign")),
     responses((status = 200, description = "the campaign", body = CampaignSummary)))]
 pub(crate) async fn cancel(

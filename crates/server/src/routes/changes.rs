@@ -2,6 +2,8 @@
 
 use crate::AppState;
 use crate::error::ApiError;
+use crate::private_text::filter_entry;
+use crate::webhook::{Outbox, Topic, Undelivered};
 use axum::Json;
 use axum::extract::State;
 use chrono::SecondsFormat;
@@ -31,6 +33,9 @@ pub(crate) struct Changes {
     changes: Vec<ListedChange>,
     /// One for each subject, the one with the newest run first.
     grids: Vec<BuildGrid>,
+    /// The receivers that have not accepted their messages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    undelivered: Vec<Undelivered>,
 }
 
 /// New and returned findings, verified fixes, and builds that could not be tested, with a grid of promises by builds.
@@ -62,7 +67,15 @@ pub(crate) async fn list(State(state): State<AppState>) -> Result<Json<Changes>,
         let mut changes = Vec::from_iter(of_builds.chain(troubles));
         changes.sort_by(|a, b| b.at.cmp(&a.at));
         changes.truncate(CHANGES_MAX);
-        Ok(Json(Changes { changes, grids: BuildGrid::all(&history) }))
+        changes.iter_mut().for_each(|change| filter_entry(&mut change.entry, &state.store));
+        let outboxes = Topic::ALL.map(|topic| Outbox::of(state.store.root(), topic).undelivered());
+        let undelivered =
+            outboxes.into_iter().filter(|one| one.failed > 0 || one.problem.is_some());
+        Ok(Json(Changes {
+            changes,
+            grids: BuildGrid::all(&history),
+            undelivered: undelivered.collect(),
+        }))
     })
     .await?
 }

@@ -4,6 +4,7 @@ use crate::AppState;
 use crate::access::Caller;
 use crate::error::ApiError;
 use crate::judge::{Scratch, Task};
+use crate::private_text::is_included;
 use crate::routes::params::{InRun, InSharedRun, QueryParams, given};
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, header};
@@ -34,14 +35,6 @@ pub(crate) struct EvidenceQuery {
     include_private: Option<bool>,
     /// Deprecated: use `include_private`.
     include_application: Option<bool>,
-}
-
-/// Whether an export includes private text.
-fn includes(caller: &Caller, asked: Option<bool>) -> Result<bool, ApiError> {
-    match asked {
-        Some(true) if caller.is_restricted => Err(ApiError::withheld()),
-        _ => Ok(asked == Some(true)),
-    }
 }
 
 /// Creates one file of evidence, and returns its name and its bytes.
@@ -78,7 +71,7 @@ async fn exported(
     let root = state.store.root().canonicalize().map_err(broken)?;
     let mut args = Vec::from_iter(command.iter().chain([&redact]).chain(&anomaly).map(OsStr::new));
     args.extend([OsStr::new("--store"), root.as_os_str()]);
-    if includes(caller, query.include_private.or(query.include_application))? {
+    if is_included(caller, query.include_private.or(query.include_application))? {
         args.extend(["--include-private", "--yes"].map(OsStr::new));
     }
     // The name of a run may begin as an option does.
@@ -278,7 +271,7 @@ async fn drawn(
             .await?
         }
     };
-    let mut export = match includes(caller, include_private.or(include_application))? {
+    let mut export = match is_included(caller, include_private.or(include_application))? {
         true => Export::through(&Filter::including_private(), &checked, &header),
         false => Export::of(&checked, &header),
     };

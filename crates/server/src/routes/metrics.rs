@@ -2,6 +2,7 @@
 
 use crate::AppState;
 use crate::error::ApiError;
+use crate::webhook::{Outbox, Topic, Undelivered};
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -41,6 +42,11 @@ struct OfFate {
     fate: &'static str,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OfReceiver {
+    receiver: &'static str,
+}
+
 /// What the server counts of itself.
 #[derive(Debug, Default)]
 pub(crate) struct Metrics {
@@ -61,7 +67,7 @@ impl Metrics {
     }
 }
 
-/// Counts of requests, runs, their records, and campaigns.
+/// Counts of requests, runs, their records, campaigns, and messages that were not delivered.
 #[utoipa::path(get, path = "/metrics", tag = "service",
     responses((status = 200, description = "OpenMetrics text", content_type = "application/openmetrics-text")))]
 pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, ApiError> {
@@ -71,9 +77,11 @@ pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, A
         let page = index.list(&RunQuery { limit: 0, ..RunQuery::default() })?;
         let running =
             index.list(&RunQuery { status: vec!["running".into()], ..RunQuery::default() })?;
-        Ok::<_, ApiError>((page, running.total, index.ledger()?, campaigns.list()))
+        let messages =
+            Topic::ALL.map(|topic| Outbox::of(campaigns.store().root(), topic).undelivered());
+        Ok::<_, ApiError>((page, running.total, index.ledger()?, campaigns.list(), messages))
     });
-    let (page, running, ledger, campaigns) = looked.await??;
+    let (page, running, ledger, campaigns, messages) = looked.await??;
     let mut registry = Registry::with_prefix("perjury");
     let version = vec![("version", env!("CARGO_PKG_VERSION"))];
     registry.register("build", "The running version", Info::new(version));
@@ -112,10 +120,31 @@ pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, A
     let queued = Gauge::<i64>::default();
     queued.set(size(campaigns.iter().map(|c| c.counts().queued).sum()));
     registry.register("queued_runs", "Queued runs of campaigns", queued);
+    register_messages(&mut registry, &messages);
     let mut text = String::new();
     encode(&mut text, &registry)
         .map_err(|e| ApiError::internal(format!("the metrics cannot be written: {e}")))?;
     Ok(([(header::CONTENT_TYPE, MEDIA_TYPE)], text).into_response())
+}
+
+fn register_messages(registry: &mut Registry, outboxes: &[Undelivered]) {
+    let size = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
+    let [waiting, failed] = [(); 2].map(|()| Family::<OfReceiver, Gauge>::default());
+    for outbox in outboxes {
+        let label = OfReceiver { receiver: outbox.receiver };
+        waiting.get_or_create(&label).set(size(outbox.waiting));
+        failed.get_or_create(&label).set(size(outbox.failed));
+    }
+    registry.register(
+        "messages_waiting",
+        "Messages that their receiver has not accepted yet",
+        waiting,
+    );
+    registry.register(
+        "messages_failed",
+        "Messages that were given up, and are kept in the store",
+        failed,
+    );
 }
 
 /// Gauges, since runs can be deleted.

@@ -4,6 +4,7 @@ use crate::AppState;
 use crate::access::Caller;
 use crate::error::{ApiError, PreparingAnswer};
 use crate::histories::Windows;
+use crate::private_text;
 use crate::routes::params::{InRun, InSharedRun, QueryParams, filtered};
 use crate::routes::upload::JudgedRun;
 use axum::extract::State;
@@ -29,9 +30,9 @@ pub(crate) struct Detail {
     summary: Value,
     /// Absent when there is no report, or it is from another version.
     report: Option<Report>,
-    /// `plan.json`, unchanged.
+    /// `plan.json`, without private text.
     plan: Option<Map<String, Value>>,
-    /// The first line of the history, unchanged.
+    /// The first line of the history, without private text.
     header: Option<Map<String, Value>>,
     files: Vec<FileEntry>,
     /// The nodes that left logs.
@@ -40,7 +41,7 @@ pub(crate) struct Detail {
     pinned: bool,
     /// The path of the run directory on the server, for use in commands.
     path: String,
-    /// The fields of its plan that exports leave out by default. Absent if the run has no private text, or the caller may not see it.
+    /// The names of the fields of its plan that exports leave out by default. Absent if the run has no private text, or the caller may not see it.
     #[serde(skip_serializing_if = "Option::is_none")]
     private: Option<Vec<String>>,
 }
@@ -50,10 +51,16 @@ pub(crate) struct Detail {
     responses((status = 200, description = "the run", body = Detail)))]
 pub(crate) async fn detail(
     State(state): State<AppState>,
+    Extension(caller): Extension<Caller>,
     InSharedRun { run, filter }: InSharedRun,
 ) -> Result<Json<Detail>, ApiError> {
     let store = Arc::clone(&state.store);
-    let loaded = tokio::task::spawn_blocking(move || store.load(run.id())).await??;
+    let mut loaded = tokio::task::spawn_blocking(move || store.load(run.id())).await??;
+    let own = Filter::of(&json!(loaded.header), &json!(loaded.plan));
+    // A share link has its own filter, or was made to include everything.
+    if caller.only.is_none() {
+        private_text::filter_plans(&mut loaded);
+    }
     let mut summary = loaded.summary;
     let report = loaded.report.and_then(|report| match serde_json::from_value(report) {
         Ok(report) => Some(report),
@@ -62,9 +69,11 @@ pub(crate) async fn detail(
             None
         }
     });
-    let own = Filter::of(&json!(loaded.header), &json!(loaded.plan));
+    let name = |field: String| field.split('=').next().unwrap_or_default().to_owned();
+    let offers_private =
+        own.withholds_files() && private_text::is_included(&caller, Some(true)).is_ok();
     let detail = Detail {
-        private: own.withholds_files().then(|| own.preview()),
+        private: offers_private.then(|| own.preview().into_iter().map(name).collect()),
         files: loaded.dir.files(),
         nodes: loaded.dir.nodes(),
         pinned: loaded.dir.is_pinned(),

@@ -311,7 +311,8 @@ pub(crate) async fn compare(
     let both = tokio::task::spawn_blocking(move || {
         Ok::<_, perjury_store::StoreError>((store.load(&ids.0)?, store.load(&ids.1)?))
     });
-    let (a, b) = both.await??;
+    let (mut a, mut b) = both.await??;
+    [&mut a, &mut b].into_iter().for_each(crate::private_text::filter_plans);
     Ok(Json(side_by_side(a, b)))
 }
 

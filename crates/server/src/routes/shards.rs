@@ -33,6 +33,9 @@ impl From<UploadError> for ApiError {
                 message,
                 "Give every shard the same plan and options, or another --execution.",
             ),
+            UploadError::Cancelled(_) => {
+                ApiError::gone(message, "To start it again, give another --execution.")
+            }
             UploadError::Invalid(_) => ApiError::unprocessable(message, HINT),
             UploadError::Store(error) => error.into(),
             UploadError::Campaigns(error) => error.into(),
@@ -59,7 +62,7 @@ async fn on_uploads<T: Send + 'static>(
 #[utoipa::path(put, path = "/shards/{key}/{shard}", tag = "campaigns",
     params(("key", description = "what all shards of the campaign share"), ("shard", description = "the number of this one, from 1")),
     request_body(content = Object, description = "the campaign's name, plan and build, and how far the shard has got"),
-    responses((status = 200, description = "what has arrived of the shard", body = Receipt), (status = 409, description = "another shard has another plan")))]
+    responses((status = 200, description = "what has arrived of the shard", body = Receipt), (status = 409, description = "another shard has another plan"), (status = 410, description = "the campaign was cancelled")))]
 pub(crate) async fn report(
     State(state): State<AppState>,
     At((key, shard)): At<(String, u32)>,
@@ -76,7 +79,7 @@ pub(crate) async fn report(
 #[utoipa::path(put, path = "/shards/{key}/{shard}/{position}", tag = "campaigns",
     params(("key", description = "what all shards of the campaign share"), ("shard", description = "the number of this one, from 1"), ("position", description = "the run's position in its shard, from 0")),
     request_body(content = Vec<u8>, description = "the run as a tar archive, compressed with gzip, at most 256 MB", content_type = "application/octet-stream"),
-    responses((status = 200, description = "what has arrived of the shard", body = Receipt), (status = 404, description = "no shard has begun this campaign"), (status = 422, description = "no run")))]
+    responses((status = 200, description = "what has arrived of the shard", body = Receipt), (status = 404, description = "no shard has begun this campaign"), (status = 410, description = "the campaign was cancelled"), (status = 422, description = "no run, one of another seed or build, or one that has arrived before")))]
 pub(crate) async fn upload(
     State(state): State<AppState>,
     Extension(caller): Extension<Caller>,

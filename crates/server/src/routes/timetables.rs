@@ -8,7 +8,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use chrono::Utc;
-use perjury_campaign::{Timetable, TimetableError, Timetables};
+use perjury_campaign::{Timetable, TimetableError, Timetables, public_plan};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use utoipa::ToSchema;
 const EVERY: Duration = Duration::from_secs(1);
 const AFTER_FAILURE: Duration = Duration::from_secs(60);
 
-/// All timetables, by name.
+/// All timetables, by name. Their plans lack private text.
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct TimetableList {
     timetables: Vec<Timetable>,
@@ -69,7 +69,8 @@ async fn on_timetables<T: Send + 'static>(
 }
 
 fn listed(timetables: &Timetables) -> Json<TimetableList> {
-    Json(TimetableList { timetables: timetables.list() })
+    let public = |one: Timetable| Timetable { toml: public_plan(&one.toml), ..one };
+    Json(TimetableList { timetables: timetables.list().into_iter().map(public).collect() })
 }
 
 /// The plans that run on a timetable.

@@ -4,12 +4,9 @@
 use super::{CONTENT_MAX, EVERY, Outbox, for_discord};
 use crate::AppState;
 use crate::error::ApiError;
-use crate::routes::params::filter_of;
-use perjury_campaign::{
-    Campaign, CampaignState, CampaignStore, CampaignStoreError, Digest, DigestEntry, EntryKind,
-};
-use perjury_privacy::LEFT_OUT;
-use perjury_store::{Store, StoreError, write_whole};
+use crate::private_text;
+use perjury_campaign::{Campaign, CampaignState, CampaignStore, CampaignStoreError, Digest};
+use perjury_store::{StoreError, write_whole};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -97,15 +94,6 @@ fn content_of(lines: &[Line]) -> String {
     }
 }
 
-/// The reason why a run could not start may quote the user's commands and their output.
-fn leave_out_private_text(entry: &mut DigestEntry, store: &Store) {
-    let Some(run) = entry.run.as_ref().filter(|_| entry.kind == EntryKind::Untested) else {
-        return;
-    };
-    let filter = run.parse().ok().and_then(|id| filter_of(&store.run_dir(&id).ok()?).ok());
-    entry.text = filter.map_or(LEFT_OUT.into(), |filter| filter.text(&entry.text).into_owned());
-}
-
 /// Exists once a campaign has had its message. An incomplete one gets another if its missing shards arrive.
 fn marker(campaigns: &CampaignStore, campaign: &Campaign) -> Result<PathBuf, CampaignStoreError> {
     let name = if campaign.state == CampaignState::Incomplete {
@@ -142,13 +130,7 @@ fn look(
         let marker = marker(campaigns, &campaign)?;
         if !campaign.is_repetition() && !marker.exists() {
             let mut digest = Digest::read(&campaign, &state.index)?;
-            digest.entries.iter_mut().for_each(|entry| leave_out_private_text(entry, &state.store));
-            if campaign.audit.is_some()
-                && digest.entries.iter().any(|entry| entry.kind == EntryKind::Untested)
-            {
-                // A scorecard repeats the reason, with its private text.
-                digest.conclusion.clear();
-            }
+            private_text::filter_digest(&mut digest, &campaign, &state.store);
             outbox.put(&campaign.id, &CampaignMessage::of(&campaign, digest, base))?;
             write_whole(&marker, b"")?;
         }

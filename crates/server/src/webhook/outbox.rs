@@ -1,159 +1,159 @@
-//! Messages wait in `<store>/.outbox/` until their receiver has taken them, so they survive a restart. The address is never written.
+//! Messages wait in `<store>/.outbox/NAME/` until their receiver has accepted them, so they survive a restart. Those that are given up move
+//! to `failed/` there. The address is never written.
 
-use perjury_evidence::https;
+use chrono::{DateTime, Utc};
 use perjury_store::{StoreError, write_json};
-use serde::Serialize;
-use std::fs;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::time::{Duration, SystemTime};
-use ureq::Agent;
+use std::time::SystemTime;
 
 /// The most messages that wait for an unresponsive address; the oldest give way.
 const WAITING_MAX: usize = 256;
-/// The pause after a failed attempt doubles from the first to the longest.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(300);
-/// A message that has waited for longer is given up at its next failure.
-const AGE_MAX: Duration = Duration::from_secs(72 * 3600);
-/// An address that takes longer does not answer.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
+const FAILED: &str = "failed";
+const LAST_FAILURE: &str = "last-failure";
+
+/// What the messages of an outbox are about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Topic {
+    Runs,
+    Campaigns,
+}
+
+impl Topic {
+    pub(crate) const ALL: [Topic; 2] = [Topic::Runs, Topic::Campaigns];
+
+    /// The option of `perjury serve` that names their receiver.
+    pub(crate) fn option(self) -> &'static str {
+        match self {
+            Topic::Runs => "webhook",
+            Topic::Campaigns => "notify",
+        }
+    }
+}
 
 /// The messages for one address.
 #[derive(Debug, Clone)]
 pub(crate) struct Outbox {
     folder: PathBuf,
-    url: Arc<str>,
+    pub(super) topic: Topic,
 }
 
+/// A message on disk.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Waiting {
-    since: SystemTime,
-    path: PathBuf,
+pub(super) struct Waiting {
+    pub(super) since: SystemTime,
+    pub(super) path: PathBuf,
+}
+
+/// Why the last attempt has failed. It is on disk, so that it holds after a restart and for every server of the store.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Failure {
+    pub(super) why: String,
+    /// The time that the receiver has asked to wait for.
+    pub(super) retry_after: Option<DateTime<Utc>>,
+}
+
+/// The messages that a receiver has not accepted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+pub(crate) struct Undelivered {
+    /// The option of `perjury serve` that names the receiver: `webhook` or `notify`.
+    pub(crate) receiver: &'static str,
+    /// How many will be sent again.
+    pub(crate) waiting: usize,
+    /// How many were given up.
+    pub(crate) failed: usize,
+    /// The folder with those, below the store.
+    pub(crate) failed_in: String,
+    /// Why the last attempt has failed; absent while none waits after a failure.
+    pub(crate) problem: Option<String>,
 }
 
 impl Outbox {
-    /// The outbox of this name in a store.
-    pub(crate) fn new(store: &Path, name: &str, url: Arc<str>) -> Outbox {
-        Outbox { folder: store.join(".outbox").join(name), url }
+    /// The outbox of a store for this topic.
+    pub(crate) fn of(store: &Path, topic: Topic) -> Outbox {
+        let name = match topic {
+            Topic::Runs => "runs",
+            Topic::Campaigns => "campaigns",
+        };
+        Outbox { folder: store.join(".outbox").join(name), topic }
+    }
+
+    /// The lock of the one server that writes and sends these messages; `None` while another holds it.
+    pub(super) fn lock(&self) -> std::io::Result<Option<File>> {
+        fs::create_dir_all(&self.folder)?;
+        let file = File::create(self.folder.join("lock"))?;
+        match file.try_lock() {
+            Ok(()) => Ok(Some(file)),
+            Err(fs::TryLockError::WouldBlock) => Ok(None),
+            Err(fs::TryLockError::Error(error)) => Err(error),
+        }
     }
 
     /// Adds a message. It replaces one of the same name that is still waiting.
     pub(super) fn put(&self, name: &str, message: &impl Serialize) -> Result<(), StoreError> {
         fs::create_dir_all(&self.folder).map_err(StoreError::io("create", &self.folder))?;
-        for oldest in self.waiting().iter().rev().skip(WAITING_MAX - 1) {
-            tracing::warn!(message = %oldest.path.display(), "the webhook does not answer; dropping a message");
-            fs::remove_file(&oldest.path).map_err(StoreError::io("delete", &oldest.path))?;
-        }
-        write_json(&self.folder.join(format!("{name}.json")), message)
+        write_json(&self.folder.join(format!("{name}.json")), message)?;
+        let waiting = self.waiting();
+        let mut oldest = waiting.iter().rev().skip(WAITING_MAX);
+        oldest.try_for_each(|message| self.give_up(message, "too many messages wait"))
     }
 
     /// Oldest first.
-    fn waiting(&self) -> Vec<Waiting> {
-        let files = fs::read_dir(&self.folder).into_iter().flatten().flatten();
-        let messages = files
-            .filter(|file| file.path().extension().is_some_and(|extension| extension == "json"));
-        let dated = messages.filter_map(|file| {
-            Some(Waiting { since: file.metadata().ok()?.modified().ok()?, path: file.path() })
-        });
-        let mut all = Vec::from_iter(dated);
-        all.sort();
-        all
+    pub(super) fn waiting(&self) -> Vec<Waiting> {
+        messages_in(&self.folder)
     }
 
-    /// Delivers messages for ever.
-    pub(crate) async fn deliver(self) {
-        let config = Agent::config_builder()
-            .timeout_global(Some(ANSWER_TIME_MAX))
-            .tls_config(https::trust());
-        let agent: Agent =
-            config.user_agent(concat!("perjury/", env!("CARGO_PKG_VERSION"))).build().into();
-        let mut pause = FIRST_PAUSE;
-        loop {
-            let (outbox, agent) = (self.clone(), agent.clone());
-            let is_empty =
-                tokio::task::spawn_blocking(move || outbox.send_all(&agent)).await.unwrap_or(false);
-            tokio::time::sleep(if is_empty { FIRST_PAUSE } else { pause }).await;
-            pause = if is_empty { FIRST_PAUSE } else { PAUSE_MAX.min(2 * pause) };
-        }
+    /// Stops trying a message, and keeps it.
+    pub(super) fn give_up(&self, message: &Waiting, why: &str) -> Result<(), StoreError> {
+        let failed = self.folder.join(FAILED);
+        let kept = failed.join(message.path.file_name().unwrap_or_default());
+        let moved = fs::create_dir_all(&failed).and_then(|()| fs::rename(&message.path, &kept));
+        moved.map_err(StoreError::io("move", &message.path))?;
+        tracing::error!(receiver = self.topic.option(), why, kept = %kept.display(), "giving up on a message");
+        Ok(())
     }
 
-    /// Sends messages in order until one has to be tried again. Returns whether none is left.
-    fn send_all(&self, agent: &Agent) -> bool {
-        for Waiting { since, path } in self.waiting() {
-            let Ok(body) = fs::read(&path) else { continue };
-            if let Err(error) =
-                agent.post(&*self.url).header("Content-Type", "application/json").send(&body)
-            {
-                // The address may be a secret by itself.
-                let why = https::untrusted(&error)
-                    .unwrap_or_else(|| error.to_string().replace(&*self.url, "it"));
-                let is_given_up =
-                    is_final(&error) || since.elapsed().is_ok_and(|age| age > AGE_MAX);
-                tracing::warn!(%why, is_given_up, message = %path.display(), "cannot deliver a message to the webhook");
-                if !is_given_up {
-                    return false;
-                }
-            }
-            if let Err(error) = fs::remove_file(&path) {
-                tracing::warn!(%error, message = %path.display(), "cannot remove a message from the outbox");
-                return false;
-            }
+    pub(super) fn last_failure(&self) -> Option<Failure> {
+        serde_json::from_slice(&fs::read(self.folder.join(LAST_FAILURE)).ok()?).ok()
+    }
+
+    pub(super) fn note(&self, failure: &Failure) -> Result<(), StoreError> {
+        write_json(&self.folder.join(LAST_FAILURE), failure)
+    }
+
+    /// Removes a message that its receiver has accepted.
+    pub(super) fn delivered(&self, message: &Waiting) -> Result<(), StoreError> {
+        fs::remove_file(&message.path).map_err(StoreError::io("delete", &message.path))?;
+        if self.waiting().is_empty() {
+            // There is none unless an attempt has failed.
+            let _ = fs::remove_file(self.folder.join(LAST_FAILURE));
         }
-        true
+        Ok(())
+    }
+
+    pub(crate) fn undelivered(&self) -> Undelivered {
+        let waiting = self.waiting().len();
+        let name = self.folder.file_name().unwrap_or_default().display();
+        Undelivered {
+            receiver: self.topic.option(),
+            waiting,
+            failed: messages_in(&self.folder.join(FAILED)).len(),
+            failed_in: format!(".outbox/{name}/{FAILED}"),
+            problem: self.last_failure().filter(|_| waiting > 0).map(|failure| failure.why),
+        }
     }
 }
 
-/// Whether the same message would be refused again.
-fn is_final(error: &ureq::Error) -> bool {
-    matches!(error, ureq::Error::StatusCode(code) if (400..500).contains(code) && ![408, 429].contains(code))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::io::{BufRead, BufReader, Read, Write};
-    use std::net::TcpListener;
-
-    /// Answers one request after the other with these statuses, and returns their bodies.
-    fn answering(statuses: &[&str]) -> (String, std::thread::JoinHandle<Vec<String>>) {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}/secret", listener.local_addr().unwrap());
-        let statuses: Vec<String> = statuses.iter().map(|s| (*s).to_owned()).collect();
-        let bodies = std::thread::spawn(move || {
-            let answer = |status: String| {
-                let (stream, _) = listener.accept().unwrap();
-                let mut reader = BufReader::new(stream);
-                let (mut length, mut line) = (0, String::new());
-                while reader.read_line(&mut line).unwrap() > 2 {
-                    let lower = line.to_lowercase();
-                    if let Some(n) = lower.strip_prefix("content-length:") {
-                        length = n.trim().parse().unwrap();
-                    }
-                    line.clear();
-                }
-                let mut body = vec![0; length];
-                reader.read_exact(&mut body).unwrap();
-                let close = "content-length: 0\r\nconnection: close";
-                write!(reader.get_mut(), "HTTP/1.1 {status}\r\n{close}\r\n\r\n").unwrap();
-                String::from_utf8(body).unwrap()
-            };
-            statuses.into_iter().map(answer).collect()
-        });
-        (url, bodies)
-    }
-
-    #[test]
-    fn a_message_waits_on_disk_until_it_is_taken_or_refused_for_good() {
-        let (url, bodies) = answering(&["503 Busy", "200 OK", "404 Not Found", "200 OK"]);
-        let (store, agent) = (tempfile::tempdir().unwrap(), Agent::new_with_defaults());
-        let open = || Outbox::new(store.path(), "runs", url.as_str().into());
-        for number in 1..=3 {
-            open().put(&number.to_string(), &number).unwrap();
-        }
-        assert!(!open().send_all(&agent));
-        assert_eq!(open().waiting().len(), 3);
-        assert!(open().send_all(&agent) && open().waiting().is_empty());
-        assert_eq!(bodies.join().unwrap(), ["1", "1", "2", "3"]);
-    }
+fn messages_in(folder: &Path) -> Vec<Waiting> {
+    let files = fs::read_dir(folder).into_iter().flatten().flatten();
+    let messages =
+        files.filter(|file| file.path().extension().is_some_and(|extension| extension == "json"));
+    let dated = messages.filter_map(|file| {
+        Some(Waiting { since: file.metadata().ok()?.modified().ok()?, path: file.path() })
+    });
+    let mut all = Vec::from_iter(dated);
+    all.sort();
+    all
 }

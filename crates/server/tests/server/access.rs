@@ -215,6 +215,34 @@ async fn who_guesses_tokens_waits_and_keeps_nobody_out() {
 }
 
 #[tokio::test]
+async fn a_wrong_token_in_a_header_is_called_wrong_and_counts_as_a_guess() {
+    let served = Served::closed();
+    let with = async |token: &str| {
+        let request =
+            Request::get("/api/v1/runs").header("authorization", format!("Bearer {token}"));
+        served.send(request.body(Body::empty()).unwrap()).await
+    };
+    assert_eq!(with("perjury_no").await.error(), "wrong-token");
+    let mut refused = 0;
+    for _ in 0..100 {
+        refused += usize::from(with("perjury_no").await.status == StatusCode::TOO_MANY_REQUESTS);
+    }
+    assert!(refused > 0);
+    assert_eq!(with(&served.token(Role::Read)).await.status, StatusCode::OK);
+}
+
+#[tokio::test]
+async fn a_session_that_began_over_tls_is_sent_only_over_tls() {
+    let served = Served::closed();
+    let login = json!({"token": served.token(Role::Read)});
+    for (scheme, is_secure) in [("https", true), ("http", false)] {
+        let answer =
+            post(&served, "/api/v1/session", &[("x-forwarded-proto", scheme)], login.clone()).await;
+        assert_eq!(answer.header("set-cookie").ends_with("; Secure"), is_secure);
+    }
+}
+
+#[tokio::test]
 async fn events_end_with_the_session_and_with_the_token_of_who_watches() {
     let served = Served::closed();
     let token = served.token(Role::Read);

@@ -406,3 +406,26 @@ async fn a_finding_is_listed_once_and_says_what_became_of_it() {
 fn found(answer: &Value) -> Vec<Value> {
     answer["findings"].as_array().unwrap().clone()
 }
+
+#[tokio::test]
+async fn messages_that_were_not_delivered_are_counted_and_shown() {
+    let served = Served::new();
+    assert_eq!(served.ok("/api/v1/changes").await.get("undelivered"), None);
+    let failed = served.place(".outbox/campaigns/failed");
+    for name in ["a.json", "../b.json", "../c.json"] {
+        fs::write(failed.join(name), "{}").unwrap();
+    }
+    let metrics = String::from_utf8(served.get("/metrics").await.bytes).unwrap();
+    for line in [
+        r#"waiting{receiver="notify"} 2"#,
+        r#"failed{receiver="notify"} 1"#,
+        r#"failed{receiver="webhook"} 0"#,
+    ] {
+        assert!(metrics.contains(&format!("perjury_messages_{line}\n")), "{metrics}");
+    }
+    let shown = &served.ok("/api/v1/changes").await["undelivered"][0];
+    assert_eq!(
+        (&shown["receiver"], &shown["waiting"], &shown["failed"]),
+        (&json!("notify"), &json!(2), &json!(1))
+    );
+}

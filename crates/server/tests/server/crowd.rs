@@ -175,3 +175,16 @@ async fn requests_that_wait_for_their_turn_do_not_take_all_connections() {
         }
     }
 }
+
+#[tokio::test]
+async fn headers_beyond_the_stated_size_are_refused() {
+    let crowded = Crowded::with_limits(Limits::default()).await;
+    for (bytes, status) in [(127 << 10, "200"), (129 << 10, "431"), (200_000, "431")] {
+        let filler = "x".repeat(bytes);
+        let request =
+            format!("GET /healthz HTTP/1.1\r\nhost: localhost\r\nx-filler: {filler}\r\n\r\n");
+        let mut begin = [0; 12];
+        crowded.sent(&request).await.read_exact(&mut begin).await.unwrap();
+        assert_eq!(String::from_utf8_lossy(&begin), format!("HTTP/1.1 {status}"), "{bytes}");
+    }
+}

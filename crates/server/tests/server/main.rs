@@ -8,6 +8,8 @@ mod crowd;
 mod described;
 mod evidence;
 mod paged;
+mod private_plans;
 mod security;
 mod support;
 mod table;
+mod uploads;

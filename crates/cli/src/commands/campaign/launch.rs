@@ -4,19 +4,20 @@ use super::to_usage_error;
 use super::upload::Uploader;
 use super::waiting::wait;
 use crate::build_label::{BUILDS, BuildArgs};
-use crate::exit::usage;
+use crate::exit::{self, usage};
 use crate::output;
 use anyhow::Result;
 use chrono::Utc;
 use perjury_campaign::shards::{LocalShard, Shard, ShardReceipt, ShardReport};
 use perjury_campaign::{
-    Campaign, CampaignPlan, CampaignStore, Digest, Resolved, Submission, runs_of,
+    Campaign, CampaignPlan, CampaignStore, Digest, Resolved, Submission, public_plan, runs_of,
 };
 use perjury_checker::Verdict;
 use perjury_run::{Access, Author, CiJob, Clusters};
 use perjury_store::Index;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
+use std::process::ExitCode;
 use std::sync::Arc;
 
 const SHARDS: &str = "Several machines";
@@ -35,7 +36,7 @@ pub(crate) struct LaunchArgs {
     /// Execute only this shard of the campaign, such as 2/8. Shard 0 means the last shard, for CI systems that count from 0.
     #[arg(long, value_name = "N/COUNT", help_heading = SHARDS)]
     shard: Option<Shard>,
-    /// Upload each run to the Perjury server at this address, using the token in PERJURY_TOKEN.
+    /// Upload each run to the Perjury server at this address, using the token in PERJURY_TOKEN. Another machine needs https.
     #[arg(long, value_name = "URL", value_parser = server, help_heading = SHARDS)]
     upload: Option<String>,
     /// Identifier that groups the uploaded shards of one campaign. Give the same value to all its shards and to no other campaign
@@ -48,7 +49,9 @@ fn server(text: &str) -> Result<String, String> {
     if text.contains('@') {
         return Err("give the address without a user or a password".to_owned());
     }
-    crate::commands::serve::webhook(text)
+    let url = crate::commands::serve::webhook(text)?;
+    perjury_secrets::Transport::to(&url).map_err(|why| why.to_string())?;
+    Ok(url)
 }
 
 /// A campaign that is about to be submitted.
@@ -70,6 +73,8 @@ pub(crate) struct Ended {
     /// What the server has, after an upload.
     receipt: Option<ShardReceipt>,
     only_new: bool,
+    /// Whether a signal has stopped it before its last run had ended.
+    is_interrupted: bool,
 }
 
 impl<'a> Launch<'a> {
@@ -156,11 +161,15 @@ impl<'a> Launch<'a> {
             LocalShard { key: self.key()?, shard: self.shard(), skipped: BTreeSet::new() };
         let report = ShardReport {
             name: self.whole.name.clone(),
-            toml: self.submission.toml.clone(),
+            toml: public_plan(&self.submission.toml),
             shards: shard.shard.count,
             provenance: self.submission.provenance.clone(),
             total_runs: self.total_runs,
-            audit: self.submission.runs.first().and_then(|run| run.audit.clone()),
+            audit: self
+                .submission
+                .runs
+                .first()
+                .and_then(|run| Some(Box::new(run.audit.as_ref()?.without_private_text()))),
             finished_with: None,
         };
         let uploader = Uploader::begin(server, &shard, report, self.campaigns)?;
@@ -201,7 +210,7 @@ impl<'a> Launch<'a> {
             Some(earlier) => Some(earlier),
             None => Some(self.submit()?),
         };
-        match (&campaign, &uploader) {
+        let is_interrupted = match (&campaign, &uploader) {
             (Some(campaign), _) => {
                 announce(campaign)?;
                 wait(
@@ -210,13 +219,14 @@ impl<'a> Launch<'a> {
                     (self.clusters.clone(), agreed),
                     uploader.as_ref(),
                     quiet,
-                )?;
+                )?
             }
             (None, uploader) => {
                 note(&format!("note    shard {} has no run left to make", self.shard()));
                 uploader.iter().try_for_each(Uploader::finish_without_runs)?;
+                false
             }
-        }
+        };
         if let Some(uploader) = &uploader {
             note(&format!("page    {}", uploader.page()));
         }
@@ -225,14 +235,20 @@ impl<'a> Launch<'a> {
             campaign,
             receipt: uploader.map(|one| one.receipt()),
             only_new: self.args.only_new,
+            is_interrupted,
         })
     }
 }
 
 impl Ended {
     /// A campaign that was resumed, without any of these options.
-    pub(crate) fn plainly(campaign: Campaign) -> Ended {
-        Ended { campaign: Some(campaign), receipt: None, only_new: false }
+    pub(crate) fn plainly(campaign: Campaign, is_interrupted: bool) -> Ended {
+        Ended { campaign: Some(campaign), receipt: None, only_new: false, is_interrupted }
+    }
+
+    /// The exit code, given the one of its runs so far. An engine starts an interrupted shard again, but not one that has a verdict.
+    pub(crate) fn code(&self, of_runs: ExitCode) -> ExitCode {
+        if self.is_interrupted { exit::INTERRUPTED.into() } else { of_runs }
     }
 
     /// The verdict for the exit code, given the one that the local runs have by themselves.

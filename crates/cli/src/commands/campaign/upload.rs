@@ -1,16 +1,15 @@
 //! `--upload`: sends the runs of a shard to a server as they end.
 
+use super::archive::archive_of;
 use crate::exit::usage;
 use crate::output;
 use anyhow::{Result, anyhow};
 use parking_lot::Mutex;
 use perjury_campaign::CampaignStore;
-use perjury_campaign::shards::{ENTRY_FILE, LocalShard, RunEntry, ShardReceipt, ShardReport};
-use perjury_campaign::{Campaign, CampaignState};
+use perjury_campaign::shards::{LocalShard, RunEntry, ShardReceipt, ShardReport};
+use perjury_campaign::{Campaign, CampaignState, RequestedState};
 use perjury_evidence::https;
-use perjury_store::{Contents, RunDir, write_json};
 use serde_json::Value;
-use std::io::Seek;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
@@ -28,8 +27,6 @@ const END_PATIENCE: Duration = Duration::from_secs(600);
 /// The server checks a run before it answers, and may have the runs of other shards to check first.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1200);
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
-/// The largest archive that a server takes.
-const ARCHIVE_BYTES_MAX: u64 = 256 << 20;
 
 /// Why a request failed.
 enum Failure {
@@ -37,6 +34,8 @@ enum Failure {
     Passing(String),
     /// It would be refused again.
     Final(String),
+    /// The campaign was cancelled on the server.
+    Cancelled(String),
 }
 
 /// The connection of one shard to its server.
@@ -74,10 +73,7 @@ impl Uploader {
         let token = std::env::var(TOKEN_VARIABLE).ok().filter(|token| !token.trim().is_empty()).ok_or_else(|| {
             usage(format!("--upload needs a token in {TOKEN_VARIABLE}; `perjury token create ci --role run` creates one in the server's store"))
         })?;
-        let config = Agent::config_builder()
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .tls_config(https::trust());
+        let config = https::client(server).map_err(|why| usage(format!("--upload: {why}")))?;
         let config =
             config.timeout_connect(Some(CONNECT_TIME_MAX)).timeout_global(Some(ANSWER_TIME_MAX));
         let server = server.trim_end_matches('/').to_owned();
@@ -106,12 +102,19 @@ impl Uploader {
         format!("{}/campaigns/{}", self.0.server, self.receipt().campaign)
     }
 
-    /// Uploads the runs of a campaign as they end, for ever. A failure is tried again, at the latest by [`Uploader::finish`].
+    /// Uploads the runs of a campaign as they end, for ever. A failure is tried again, at the latest by [`Uploader::finish`]. If the server
+    /// has cancelled the campaign, this machine's part is cancelled too.
     pub(crate) async fn follow(&self, id: &str) {
         loop {
             let (link, id) = (Arc::clone(&self.0), id.to_owned());
             let sent = tokio::task::spawn_blocking(move || {
-                link.attempt(|progress| link.catch_up(progress, &id).map(drop)).is_ok()
+                let outcome = link.attempt(|progress| link.catch_up(progress, &id).map(drop));
+                if let Err(Failure::Cancelled(_)) = outcome
+                    && let Err(error) = link.campaigns.request(&id, RequestedState::Cancel)
+                {
+                    tracing::warn!(%error, "cannot cancel the campaign");
+                }
+                outcome.is_ok()
             });
             tokio::time::sleep(if sent.await.unwrap_or(false) { LOOK_EVERY } else { RETRY_EVERY })
                 .await;
@@ -176,7 +179,7 @@ impl Link {
         loop {
             match self.attempt(&exchange) {
                 Ok(()) => return Ok(()),
-                Err(Failure::Final(why)) => {
+                Err(Failure::Final(why) | Failure::Cancelled(why)) => {
                     return Err(usage(format!("{} refuses the upload: {why}", self.server)));
                 }
                 Err(Failure::Passing(why)) if began.elapsed() > patience || is_stopped() => {
@@ -245,10 +248,17 @@ impl Link {
             [Some(message), hint] => {
                 crate::style::printable(&format!("{message}. {}", hint.unwrap_or_default()))
             }
+            _ if status.is_redirection() => {
+                format!(
+                    "it responds with {status}; redirects are not followed, so give the final address"
+                )
+            }
             _ => format!("it responds with {status}, and does not seem to be a Perjury server"),
         };
         match status.as_u16() {
             200 => serde_json::from_value(answer).map_err(|_| Failure::Final(why)),
+            401 => Err(Failure::Final(format!("{TOKEN_VARIABLE}: {why}"))),
+            410 => Err(Failure::Cancelled(why)),
             408 | 429 | 500.. => Err(Failure::Passing(why)),
             _ => Err(Failure::Final(why)),
         }
@@ -258,21 +268,4 @@ impl Link {
 /// A failure of this machine.
 fn local(error: impl std::fmt::Display) -> Failure {
     Failure::Final(format!("the upload cannot be prepared on this machine: {error}"))
-}
-
-/// The run as a temporary file. It lacks the logs and the capture only if it would be too large with them.
-fn archive_of(dir: &RunDir, entry: &RunEntry) -> Result<std::fs::File> {
-    write_json(&dir.path().join(ENTRY_FILE), entry)?;
-    let packed = |contents| -> Result<std::fs::File> {
-        let mut file = tempfile::tempfile_in(dir.path())?;
-        dir.pack(contents, &mut file)?;
-        file.rewind()?;
-        Ok(file)
-    };
-    let whole = packed(Contents::WithLogs)?;
-    if whole.metadata()?.len() <= ARCHIVE_BYTES_MAX {
-        Ok(whole)
-    } else {
-        packed(Contents::Evidence)
-    }
 }

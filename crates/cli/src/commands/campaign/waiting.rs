@@ -20,14 +20,15 @@ use tokio_util::sync::CancellationToken;
 /// How often the progress of a campaign is looked at.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Waits for a campaign. Where no service executes the campaigns of this store, this process does.
+/// Waits for a campaign. Where no service executes the campaigns of this store, this process does. Returns whether a signal has
+/// ended the wait before the campaign was over.
 pub(crate) fn wait(
     campaigns: &CampaignStore,
     id: &str,
     (clusters, agreed): (Clusters, BTreeSet<Access>),
     uploader: Option<&Uploader>,
     quiet: bool,
-) -> Result<()> {
+) -> Result<bool> {
     let store = campaigns.store().root();
     leftovers::undo(store, &Stderr { quiet });
     let executor = executor(store, Arc::new(MachineClusters::new(clusters)), agreed)?;
@@ -56,10 +57,10 @@ pub(crate) fn wait(
             () = uploading => {}
             () = show_progress(campaigns, id), if !quiet => {}
         }
-        match uploader {
-            Some(uploader) => uploader.finish(id, &stop).await,
-            None => Ok(()),
+        if let Some(uploader) = uploader {
+            uploader.finish(id, &stop).await?;
         }
+        Ok(stop.is_cancelled() && !campaigns.load(id)?.state.is_over())
     })
 }
 

@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 /// The file of this name in the manual.
-fn example(name: &str) -> String {
+pub(super) fn example(name: &str) -> String {
     let page = fs::read_to_string("../../web/manual/several-machines.md").unwrap();
     let (_, rest) = page.split_once(&format!("`{name}`:\n\n```")).unwrap();
     rest.split_once('\n').unwrap().1.split_once("```").unwrap().0.to_owned()

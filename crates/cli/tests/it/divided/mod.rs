@@ -1,6 +1,7 @@
 //! Campaigns and audits that are divided into shards, and uploaded to one server.
 
 mod engines;
+mod safety;
 
 use crate::support::service::Service;
 use crate::support::{binary, ended, perjury, stderr, stdout, turn};
@@ -208,7 +209,7 @@ fn four_shards_lose_and_repeat_no_run_when_one_of_them_and_the_server_are_killed
             .env("PERJURY_TOKEN", "wrong"),
     );
     assert!(
-        stderr(&stranger).contains("refuses the upload")
+        stderr(&stranger).contains("refuses the upload: PERJURY_TOKEN: this token is not valid")
             && !team.dir.path().join("store/latest").exists()
     );
 }
