@@ -73,6 +73,13 @@ impl Filter {
         }
     }
 
+    /// This filter without its pseudonyms, unless the audience is the public.
+    #[must_use]
+    pub fn for_audience(&self, audience: Audience) -> Filter {
+        let pseudonyms = self.pseudonyms.clone().filter(|_| audience == Audience::Public);
+        Filter { pseudonyms, ..self.clone() }
+    }
+
     /// Lets everything through: the user chose so, or it has been filtered.
     pub fn including_private() -> Filter {
         Filter { private: PrivateText::included(), pseudonyms: None, knows_rows: false }

@@ -1,7 +1,8 @@
 //! What can be said of a report without its history.
 
+use crate::pseudonyms::is_public_text;
 use perjury_report::ledger::Ledger;
-use perjury_report::report::{Anomaly, ReasonDetail, Report};
+use perjury_report::report::{Anomaly, Example, ReasonDetail, Report};
 
 const WHY: &str = "The details are left out, because they quote the history's data. `perjury check --include-private` prints them.";
 
@@ -9,9 +10,18 @@ const WHY: &str = "The details are left out, because they quote the history's da
 pub(crate) fn result_only(whole: &Report) -> Report {
     let mut report = Report::blank(&whole.model, whole.operations, whole.events);
     let counted = |one: &Anomaly| Anomaly {
-        examples: Vec::new(),
+        examples: vec![Example {
+            sentence: WHY.into(),
+            key: None,
+            offset: None,
+            value: None,
+            ops: Vec::new(),
+            fault: None,
+            more: serde_json::Map::new(),
+        }],
         places: Vec::new(),
-        rule: WHY.into(),
+        // It may name the file from which a setting came.
+        rule: if is_public_text(&one.rule) { one.rule.clone() } else { String::new() },
         ..one.clone()
     };
     report.anomalies =

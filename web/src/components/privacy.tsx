@@ -44,8 +44,8 @@ function PrivateText({ fields }: { fields: string[] | null | undefined }): JSX.E
       <p>Record values, keys, topics and host names that Perjury did not generate get pseudonyms.</p>
       {fields && (
         <p>
-          Your command lines, your properties and the output of your programs may hold secrets, and are left out. Read
-          them, and the errors among the operations, before you include them.
+          Your command lines, your properties and the output of your programs may hold secrets, and are left out. The
+          list names them; read them in the run’s files, and the errors among the operations, before you include them.
         </p>
       )}
       {lines.length > 0 && <pre class="source">{lines.join("\n")}</pre>}

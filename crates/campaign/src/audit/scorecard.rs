@@ -9,7 +9,7 @@ use super::threats::Threat;
 use crate::campaign::Campaign;
 use perjury_checker::Verdict;
 use perjury_checker::ledger::Tone;
-use perjury_privacy::Filter;
+use perjury_privacy::{Audience, Filter};
 use perjury_report::recorded_driver::{RecordedDriver, Title};
 use perjury_report::words::{capital, counted, list, list_some};
 use perjury_run::promises::Promise;
@@ -218,8 +218,9 @@ impl Scorecard {
     }
 
     /// The same without private text, which the reason why a run was inconclusive may quote.
-    pub(super) fn exported(&self) -> Scorecard {
-        let mut card = self.clone();
+    #[must_use]
+    pub fn exported(&self, audience: Audience) -> Scorecard {
+        let (mut card, filter) = (self.clone(), self.filter.for_audience(audience));
         let (remarks, breaches): (Vec<_>, Vec<_>) =
             card.rows.iter_mut().map(|row| (&mut row.remark, &mut row.breach)).unzip();
         let breaches = breaches.into_iter().flatten().chain(&mut card.findings);
@@ -228,7 +229,7 @@ impl Scorecard {
             .chain(remarks)
             .chain([&mut card.problem]);
         for text in texts.flatten().chain([&mut card.answer, &mut card.settings]) {
-            *text = self.filter.text(text).into();
+            *text = filter.text(text).into();
         }
         card
     }
@@ -236,7 +237,7 @@ impl Scorecard {
     /// The data of the one-file page that shows these side by side.
     #[must_use]
     pub fn page_data(cards: &[Scorecard]) -> Value {
-        json!({"schema": SCORECARD_SCHEMA, "scorecards": Vec::from_iter(cards.iter().map(Scorecard::exported))})
+        json!({"schema": SCORECARD_SCHEMA, "scorecards": Vec::from_iter(cards.iter().map(|card| card.exported(Audience::Public)))})
     }
 
     /// The name of each finding that any of these has, with its first breach in each.

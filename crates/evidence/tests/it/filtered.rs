@@ -65,7 +65,7 @@ fn values_that_a_check_adds_up_leave_only_on_request() {
     let export = export_checked_again(&filter, &history, &report, &again);
     let example = &report.anomalies["negative-value"].examples[0].sentence;
     for text in [export.junit(), export.markdown(), export.sarif(), export.annotations()] {
-        assert!(text.contains("negative-value") && !text.contains(example), "{text}");
+        assert!(text.contains("details are left out") && !text.contains(example), "{text}");
     }
 }
 

@@ -107,7 +107,10 @@ pub(super) fn is_figure(token: &str, may_be_long: bool) -> bool {
 /// Whether anybody may see this token, whoever wrote it.
 pub(super) fn is_public(token: &str) -> bool {
     if token.starts_with(|c: char| c.is_ascii_digit()) && !is_file(token) {
-        return is_figure(token, false) || is_loopback(token);
+        // A version may go on, as in `2.16.2-rdkafka-2.16.0`.
+        let is_version = token.contains('.')
+            && token.split('-').all(|part| is_figure(part, false) || is_word(part));
+        return is_figure(token, false) || is_loopback(token) || is_version;
     }
     let is_class = || {
         let is_name = token.chars().all(|c| c.is_ascii_alphabetic() || c == '.');

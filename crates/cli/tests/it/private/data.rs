@@ -142,7 +142,7 @@ fn tables_dumps_and_lists_leave_without_their_records_and_their_names() {
         ) + "\n"
     };
     case.put("<read>.json", &(kcat(0, "<a>") + &kcat(2, "<c>")));
-    let further = case.check("<acks>.csv <read>.json", 1);
+    let further = case.check("<acks>.csv <read>.json --role <acks>.csv=producer", 1);
     assert!(case.keeps_its_data(&further).contains("value-2"));
 
     for (host, crc) in [("<host1>", 1), ("<host2>", 2)] {
@@ -205,5 +205,6 @@ fn an_application_leaves_without_its_topics_and_its_group() {
     let named = named.iter().fold(recorded.to_owned(), |all, (old, new)| all.replace(old, new));
     case.put("application.jsonl", &named);
     let further = case.check("application.jsonl", 1);
-    assert!(case.keeps_its_data(&further).contains("hold-produce:topic-"));
+    assert!(further.contains("hold-produce:topic-b@1"), "{further}");
+    assert!(case.keeps_its_data(&further).contains("topic-a-0, offset 0"));
 }
