@@ -6,7 +6,7 @@ use crate::campaign::{Campaign, CampaignRun, CampaignState, RequestedState, RunS
 use crate::matrix::Resolved;
 use chrono::{DateTime, Utc};
 use perjury_run::RunPlan;
-use perjury_store::{RunId, Store, StoreError, free_name, write_json, write_whole};
+use perjury_store::{RunId, Store, StoreError, create_private, free_name, write_json, write_whole};
 use serde_json::Value;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
@@ -78,7 +78,12 @@ impl CampaignStore {
     /// [`CampaignStoreError::Store`] when it cannot be created.
     pub fn open(store: Arc<Store>) -> Result<CampaignStore, CampaignStoreError> {
         let root = store.root().join(".campaigns");
-        fs::create_dir_all(&root).map_err(StoreError::io("create", &root))?;
+        store.make_private();
+        match create_private(&root) {
+            // Without the folder there are no campaigns, and the store must still open so that runs can be deleted.
+            Err(_) if store.room().is_err() => {}
+            created => created.map_err(StoreError::io("create", &root))?,
+        }
         Ok(CampaignStore { store, root })
     }
 
@@ -163,7 +168,7 @@ impl CampaignStore {
         }
         let id = &campaign.id;
         let making = self.root.join(format!(".making-{id}"));
-        fs::create_dir_all(&making).map_err(StoreError::io("create", &making))?;
+        create_private(&making).map_err(StoreError::io("create", &making))?;
         let plans: Vec<_> = runs.iter().map(|r| &r.plan).collect();
         write_whole(&making.join("plan.toml"), toml.as_bytes())?;
         write_json(&making.join("plans.json"), &plans)?;

@@ -167,7 +167,7 @@ impl Digest {
     /// # Errors
     /// [`IndexError`] when the index cannot be read.
     pub fn read(campaign: &Campaign, index: &Index) -> Result<Digest, IndexError> {
-        index.refresh_unless_full()?;
+        index.refresh()?;
         let history = index.history()?.after_campaign(&campaign.id);
         let is_own = |id: &Option<String>| id.as_ref() == Some(&campaign.id);
         let runs = history.records.iter().filter(|run| is_own(&run.provenance.campaign));

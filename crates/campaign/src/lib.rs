@@ -20,7 +20,6 @@ mod queue;
 mod retention;
 pub mod shards;
 pub mod shrink;
-mod size_limit;
 mod submission;
 mod timetable;
 mod verification;
@@ -41,8 +40,7 @@ pub use matrix::{
 };
 pub use overview::{Before, Cell, Column, Facts, Overview, RunFacts, Setting, SettingChange};
 pub use queue::{Change, Queue, Until};
-pub use retention::{expired, policy, prune};
-pub use size_limit::disk_usage;
+pub use retention::{Pruned, policy, prune};
 pub use submission::Submission;
 pub use timetable::{Timetable, TimetableError, Timetables};
 pub use verification::Replays;

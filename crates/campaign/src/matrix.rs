@@ -124,7 +124,7 @@ pub struct CampaignPlan {
     #[serde(default)]
     pub rerun_interrupted: bool,
     /// Which of its runs the server keeps. Overrides the server's own retention rules. A run is deleted only if no rule keeps it.
-    /// Runs with violations, pinned runs and unchecked runs are never deleted. An empty table keeps all runs.
+    /// These rules delete no run with a violation, and none that Perjury always keeps. An empty table keeps all runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep: Option<Retention>,
     /// The settings of every run.

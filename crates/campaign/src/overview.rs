@@ -44,6 +44,18 @@ impl From<&RunSummary> for RunFacts {
     }
 }
 
+impl From<&RunRecord> for RunFacts {
+    fn from(run: &RunRecord) -> RunFacts {
+        let violations = run.findings.iter().filter(|finding| finding.is_violation);
+        RunFacts {
+            findings: violations.map(|f| f.signature.clone()).collect(),
+            ledger: run.ledger,
+            could_not_start: run.problem.is_some(),
+            ..RunFacts::default()
+        }
+    }
+}
+
 impl RunFacts {
     fn took_ms(&self) -> Option<i64> {
         let took = self.finished? - self.started?;
@@ -153,7 +165,7 @@ impl Overview {
         index: &Index,
     ) -> Result<Overview, IndexError> {
         let before = campaigns.before(campaign);
-        index.refresh_unless_full()?;
+        index.refresh()?;
         let facts = facts_of(before.iter().chain([campaign]), index)?;
         Ok(Overview::of(campaign, before.as_ref(), &facts, Utc::now()))
     }
@@ -213,7 +225,15 @@ fn facts_of<'a>(
     index: &Index,
 ) -> Result<Facts, IndexError> {
     let ids: Vec<&str> = campaigns.flat_map(|c| &c.runs).filter_map(|r| r.run.as_deref()).collect();
-    Ok(index.of_ids(&ids)?.iter().map(|run| (run.id.clone(), run.into())).collect())
+    let mut facts: Facts =
+        index.of_ids(&ids)?.iter().map(|run| (run.id.clone(), run.into())).collect();
+    let deleted = BTreeSet::from_iter(ids.into_iter().filter(|id| !facts.contains_key(*id)));
+    if !deleted.is_empty() {
+        let history = index.history()?;
+        let records = history.records.iter().filter(|run| deleted.contains(run.id.as_str()));
+        facts.extend(records.map(|run| (run.id.clone(), RunFacts::from(&**run))));
+    }
+    Ok(facts)
 }
 
 fn ledgers(campaign: &Campaign, facts: &Facts) -> LedgerSum {

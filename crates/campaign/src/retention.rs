@@ -1,11 +1,13 @@
-//! Automatic deletion of runs: the service's rules, the rules of each plan, and the runs that are always kept.
+//! Automatic deletion of runs: the service's rules, and the rules of each plan.
 
 use crate::campaign_store::CampaignStore;
-use crate::size_limit;
 use chrono::{DateTime, Utc};
-use perjury_store::{Index, IndexError, Policy, Retention, RunId, RunRecord};
+use perjury_store::{
+    Deleted, Excess, Expired, Index, IndexError, Policy, Retention, RunId, StoreError,
+};
 use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::fs;
 
 /// What retention needs of a stored plan file. Its rules hold even if a later release refuses other keys of that file.
 #[derive(Deserialize)]
@@ -35,48 +37,61 @@ pub fn policy(campaigns: &CampaignStore, rules: Retention) -> Policy {
     policy
 }
 
-/// The runs that would be deleted now, oldest first.
-///
-/// # Errors
-/// [`IndexError`] when the index cannot be read.
-pub fn expired(
-    index: &Index,
-    policy: &Policy,
-    now: DateTime<Utc>,
-) -> Result<Vec<RunId>, IndexError> {
-    index.refresh_all()?;
-    let mut going = index.store().expired(policy, &index.all()?, now);
-    going.extend(size_limit::beyond(index, policy, &going)?);
-    going.sort_by(|a, b| a.time().cmp(b.time()));
-    Ok(going)
+/// What pruning has done, and what it could not do.
+#[derive(Debug)]
+pub struct Pruned {
+    /// The runs that were deleted, oldest first.
+    pub gone: Vec<RunId>,
+    /// Why other runs that had to go are still there.
+    pub failures: Vec<StoreError>,
+    /// Why the store exceeds its size limit.
+    pub excess: Option<Excess>,
 }
 
-/// Deletes the expired runs and returns them. Each is recorded first, so that trends and findings still count it. A run that cannot be
-/// recorded or deleted is logged and kept.
+impl Pruned {
+    /// What it could not do, in a sentence without a full stop.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        let failed = self.failures.first().map(|first| match self.failures.len() {
+            1 => format!("1 run could not be deleted: {first}"),
+            n => format!("{n} runs could not be deleted, the first because of this: {first}"),
+        });
+        let excess = self.excess.as_ref().map(Excess::to_string);
+        failed.into_iter().chain(excess).reduce(|one, other| format!("{one}; {other}"))
+    }
+}
+
+/// Deletes the [expired](Index::expired) runs. Trends, findings and campaigns still count them.
 ///
 /// # Errors
-/// [`IndexError`] when the index cannot be read.
+/// [`IndexError`] when it cannot be told which runs must stay. Then none is deleted.
 pub fn prune(
     index: &Index,
     campaigns: &CampaignStore,
     policy: &Policy,
     now: DateTime<Utc>,
-) -> Result<Vec<RunId>, IndexError> {
-    let mut gone = Vec::new();
-    let going = expired(index, policy, now)?;
-    let history = index.history()?;
-    let records: BTreeMap<&str, &RunRecord> =
-        history.records.iter().map(|run| (run.id.as_str(), run.as_ref())).collect();
-    for id in going {
-        let Some(record) = records.get(id.to_string().as_str()) else { continue };
-        match index.store().retire(record) {
-            Ok(()) => gone.push(id),
-            Err(error) => tracing::warn!(%error, run = %id, "the run stays"),
+) -> Result<Pruned, IndexError> {
+    let Expired { runs, mut excess } = index.expired(policy, now)?;
+    let Deleted { gone, failures } = index.delete(&runs)?;
+    if policy.max_bytes.is_some() && forget_plans(campaigns) && excess.is_some() {
+        excess = index.expired(policy, now)?.excess;
+    }
+    Ok(Pruned { gone, failures, excess })
+}
+
+/// Deletes the resolved plans of campaigns that have ended and have no run left. Their plan files and results stay. Returns whether
+/// there were any.
+fn forget_plans(campaigns: &CampaignStore) -> bool {
+    let plans = |id: &str| campaigns.root().join(id).join("plans.json");
+    let is_stored = |id: &String| id.parse().is_ok_and(|id| campaigns.store().run_dir(&id).is_ok());
+    let mut ended = campaigns.list_where(|id| plans(id).exists());
+    ended.retain(|one| {
+        one.state.is_over() && !one.runs.iter().filter_map(|run| run.run.as_ref()).any(is_stored)
+    });
+    for campaign in &ended {
+        if let Err(error) = fs::remove_file(plans(&campaign.id)) {
+            tracing::warn!(%error, campaign = campaign.id, "its resolved plans stay");
         }
     }
-    if policy.max_bytes.is_some() {
-        size_limit::forget_plans(campaigns);
-    }
-    index.refresh_unless_full()?;
-    Ok(gone)
+    !ended.is_empty()
 }

@@ -45,7 +45,7 @@ impl Submission {
     /// [`IndexError`] when the index cannot be read.
     pub fn with_replays(mut self, index: &Index) -> Result<Submission, IndexError> {
         if self.plan.verify_fixes {
-            index.refresh_unless_full()?;
+            index.refresh()?;
             let label = self.provenance.build.as_deref();
             self.replays = Replays::before(&self.plan.name, &self.runs, label, index)?;
         }

@@ -7,7 +7,9 @@ use crate::submission::Submission;
 use chrono::{DateTime, Utc};
 use croner::Cron;
 use perjury_run::{Author, Clusters};
-use perjury_store::{Index, IndexError, Provenance, RunId, Store, StoreError, write_json};
+use perjury_store::{
+    Index, IndexError, Provenance, RunId, Store, StoreError, create_private, write_json,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
@@ -184,7 +186,7 @@ impl Timetables {
     /// as one.
     ///
     /// # Errors
-    /// [`TimetableError`] when the store or its index fails. What was due stays due.
+    /// [`TimetableError`] when the store or its index fails, or the disk is full. What was due stays due.
     pub fn submit_due(
         &self,
         clusters: &Clusters,
@@ -196,6 +198,8 @@ impl Timetables {
         if !self.list().iter().any(is_due) {
             return Ok(submitted);
         }
+        // A campaign that just fits would wait in the queue, and nobody would hear of it.
+        self.campaigns.store().room()?;
         let _lock = self.lock()?;
         for mut timetable in self.list().into_iter().filter(is_due) {
             // This also covers a crash between the submission and the write below.
@@ -242,7 +246,7 @@ impl Timetables {
 
     fn lock(&self) -> Result<File, StoreError> {
         let locked =
-            fs::create_dir_all(&self.folder).and_then(|()| File::create(self.folder.join("lock")));
+            create_private(&self.folder).and_then(|()| File::create(self.folder.join("lock")));
         locked
             .and_then(|file| file.lock().map(|()| file))
             .map_err(StoreError::io("lock", &self.folder))

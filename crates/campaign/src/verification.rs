@@ -2,7 +2,6 @@
 
 use crate::campaign::{Campaign, RunState};
 use crate::matrix::Resolved;
-use crate::size_limit::examples;
 use perjury_run::RunPlan;
 use perjury_store::{
     FindingHistory, FindingState, Index, IndexError, RunRecord, Store, Subject, header_of_plan,
@@ -49,7 +48,7 @@ impl Replays {
         // Identifying a build hashes its programs, and many findings share one target.
         let mut builds = BTreeMap::<&str, Option<String>>::new();
         for (key, finding) in &history.findings {
-            let mut examples = examples(&history, key);
+            let mut examples = history.examples(key);
             examples.retain(|run| run.verdict.as_deref() == Some("invalid"));
             let Some(target) = target_for(&examples, &targets) else { continue };
             let build = builds

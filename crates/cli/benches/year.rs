@@ -11,8 +11,8 @@
 )]
 
 use chrono::{DateTime, TimeDelta, Utc};
-use perjury_campaign::{Campaign, CampaignStore, disk_usage, policy, prune};
-use perjury_store::{Index, Policy, Provenance, Retention, Store, write_json};
+use perjury_campaign::{Campaign, CampaignStore, policy, prune};
+use perjury_store::{Index, Policy, Provenance, Retention, Store, disk_usage, write_json};
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};

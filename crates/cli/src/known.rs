@@ -43,7 +43,7 @@ fn is_separator(c: char) -> bool {
 pub(crate) struct KnownArgs {
     /// File of known findings, in the format that `perjury findings` prints. Only findings that are not in the file then cause exit code 1.
     #[arg(long = "known", value_name = "FILE", help_heading = CHECKS)]
-    file: Option<PathBuf>,
+    pub(crate) file: Option<PathBuf>,
 }
 
 /// Findings that are known, by cluster and signature.

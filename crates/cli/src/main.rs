@@ -18,6 +18,7 @@ mod gate;
 mod help;
 mod known;
 mod memory;
+mod out_file;
 mod output;
 mod progress;
 mod reading;

@@ -11,6 +11,10 @@ use std::path::{Path, PathBuf};
 /// # Errors
 /// When the folder can neither be used nor made.
 pub(crate) fn made(path: &Path) -> Result<Store> {
+    opened(path).inspect(Store::make_private)
+}
+
+fn opened(path: &Path) -> Result<Store> {
     Store::open(path)
         .map_err(|e| usage(format!("{e}; choose a directory that you can write to with --store")))
 }
@@ -21,7 +25,7 @@ pub(crate) fn made(path: &Path) -> Result<Store> {
 /// When there is no such folder, or it cannot be used.
 pub(crate) fn there(path: &Path) -> Result<Store> {
     if path.is_dir() {
-        return made(path);
+        return opened(path);
     }
     let shown = path.display();
     Err(usage(format!(
@@ -37,6 +41,14 @@ pub(crate) fn run_at(path: &Path) -> Option<(Store, RunDir)> {
     let store = Store::open(named.parent()?).ok()?;
     let run = store.run_dir(&id).ok()?;
     run.history_path().is_file().then_some((store, run))
+}
+
+/// The checked run whose history this file is.
+pub(crate) fn run_with(history: &Path) -> Option<RunDir> {
+    let history = history.canonicalize().ok()?;
+    let (_, run) = run_at(history.parent()?)?;
+    let is_stored = run.report_path().is_file() && perjury_store::is_stored_file(&history);
+    (is_stored && history == run.history_path()).then_some(run)
 }
 
 /// A path as a word of a command that is typed in the current directory.

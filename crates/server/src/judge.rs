@@ -177,7 +177,7 @@ impl Scratch {
     pub(crate) fn new(root: &Path) -> Result<Scratch, ApiError> {
         let made = || -> io::Result<Scratch> {
             let folders = folders(root);
-            fs::create_dir_all(&folders)?;
+            perjury_store::create_private(&folders)?;
             // The child process has another working directory.
             let folders = folders.canonicalize()?;
             // Nobody looks for abandoned ones until this one is locked.

@@ -167,8 +167,8 @@ impl AppState {
         self
     }
 
-    /// Periodically deletes the runs that these rules do not keep. Runs with violations, pinned runs, unfinished or unchecked runs
-    /// and runs of active campaigns are never deleted by these rules. Beyond `max_bytes`, all but the best examples of each finding may be.
+    /// Periodically deletes the runs that these rules do not keep. Runs with violations are deleted only beyond `max_bytes`, and
+    /// [kept](Index::kept) runs never.
     #[must_use]
     pub fn with_retention(mut self, rules: Retention, max_bytes: Option<u64>) -> AppState {
         self.keeping = Arc::new(RetentionState::new(rules, max_bytes));
@@ -395,6 +395,8 @@ impl Server {
             chores.spawn(outbox.deliver());
         }
         if let Some(outbox) = self.of_campaigns {
+            let base = Arc::clone(&self.public_url);
+            chores.spawn(webhook::full_disk::watch(state.clone(), outbox.clone(), base));
             chores.spawn(webhook::digests::watch(state.clone(), outbox.clone(), self.public_url));
             chores.spawn(outbox.deliver());
         }

@@ -2,6 +2,7 @@
 //! Runs are unaware of it. A message goes to a chat or a pager, so it has no private text.
 
 pub(crate) mod digests;
+pub(crate) mod full_disk;
 mod outbox;
 
 pub(crate) use outbox::Outbox;

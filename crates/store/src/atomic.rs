@@ -4,6 +4,7 @@ use crate::error::StoreError;
 use serde::Serialize;
 use std::fs::{self, File};
 use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -17,14 +18,14 @@ fn temporary(path: &Path) -> std::path::PathBuf {
 }
 
 /// Writes the file so that a reader, also after a crash, sees the old content or the new, never a part: temporary file,
-/// fsync, rename, fsync of the directory.
+/// fsync, rename, fsync of the directory. Only its owner may read it.
 ///
 /// # Errors
 /// [`StoreError::Io`] on a file system error; the old content stays.
 pub fn write(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
     let temp = temporary(path);
     let written = (|| {
-        let mut file = File::create_new(&temp)?;
+        let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temp)?;
         file.write_all(bytes)?;
         file.sync_all()?;
         fs::rename(&temp, path)

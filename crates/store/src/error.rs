@@ -36,7 +36,7 @@ pub enum StoreError {
         max: u64,
     },
     /// The disk of the store has no room left.
-    #[error("the disk of the store {} is full; free some space, for instance by deleting runs", root.display())]
+    #[error("the disk of the store {} is full; free some space, for instance with `perjury prune`", root.display())]
     Full {
         /// The store.
         root: PathBuf,

@@ -24,15 +24,21 @@
 mod archive;
 mod atomic;
 mod builds;
+mod deletion;
 mod error;
 mod id;
 mod index;
+mod keeping;
+mod layout;
 mod ledger;
+mod links;
 mod logs;
+mod owner_only;
 mod provenance;
 mod record;
 mod retention;
 mod run_dir;
+mod size_limit;
 mod status;
 mod store;
 mod subject;
@@ -46,18 +52,24 @@ pub use builds::{
     Build, BuildChange, BuildHistory, BuildTally, ChangeKind, FindingHistory, FindingKey,
     FindingState, Tally, Tries, build_name,
 };
+pub use deletion::Deleted;
 pub use error::StoreError;
 pub use id::{BadId, RunId, free_name};
 pub use index::{
     BuildTrend, Estimate, Group, Index, IndexError, Interval, KnownFinding, Refreshed, RunPage,
     RunQuery, SeenRun, Sort, Trend, TrendPoint, VerdictCounts, VersionSeen, VersionTrend, wilson,
 };
+pub use keeping::Kept;
+pub use layout::is_stored_file;
 pub use ledger::{LedgerSum, RunAnswer, RunLedger};
+pub use links::SharedRuns;
 pub use logs::{LogLine, LogQuery, Stream, read_logs};
+pub use owner_only::create_private;
 pub use provenance::{BadLabel, Provenance, Purpose};
 pub use record::{RecordedFinding, RunRecord};
-pub use retention::{Policy, Retention, may_be_deleted};
+pub use retention::{Expired, Policy, Retention};
 pub use run_dir::{FileEntry, RunDir};
+pub use size_limit::{Excess, disk_usage};
 pub use status::{StatusFile, WriterState};
 pub use store::{Run, Store};
 pub use subject::Subject;

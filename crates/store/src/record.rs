@@ -4,6 +4,7 @@
 
 use crate::error::StoreError;
 use crate::ledger::RunLedger;
+use crate::owner_only::create_private;
 use crate::provenance::Provenance;
 use crate::run_dir::entries;
 use crate::store::Store;
@@ -194,31 +195,27 @@ impl Store {
         self.deleted_lists().filter_map(|path| Some(path.metadata().ok()?.len())).sum()
     }
 
-    /// The records of deleted runs. A line that a crash has cut short is skipped: its run was not deleted.
+    /// The records of deleted runs. A line that a crash or a full disk has cut short is skipped: its run was not deleted.
     pub(crate) fn deleted_records(&self) -> Vec<RunRecord> {
         let mut records = Vec::new();
-        for text in self.deleted_lists().filter_map(|path| fs::read_to_string(path).ok()) {
-            let lines = text.lines().filter(|line| !line.is_empty());
-            records.extend(lines.filter_map(|line| serde_json::from_str(line).ok()));
+        for text in self.deleted_lists().filter_map(|path| fs::read(path).ok()) {
+            // Not read as text: the cut may be inside a character.
+            let lines = text.split(|byte| *byte == b'\n');
+            records.extend(lines.filter_map(|line| serde_json::from_slice(line).ok()));
         }
         records
     }
 
-    /// Deletes a run after its record is on disk.
-    ///
-    /// # Errors
-    /// As [`Store::remove_run`].
-    pub fn retire(&self, run: &RunRecord) -> Result<(), StoreError> {
-        let id = run.id.parse()?;
+    /// Puts the record of a run on disk, before the run is deleted.
+    pub(crate) fn keep_record(&self, run: &RunRecord) -> Result<(), StoreError> {
         let path = self.deleted_folder().join(format!("{}.jsonl", run.name()));
         let written = (|| {
-            fs::create_dir_all(self.deleted_folder())?;
+            create_private(&self.deleted_folder())?;
             let mut file = File::options().create(true).append(true).open(&path)?;
             // The line before may have been cut short.
             file.write_all(format!("\n{}\n", serde_json::to_string(run)?).as_bytes())?;
             file.sync_all()
         })();
-        written.map_err(StoreError::io("write", &path))?;
-        self.remove_run(&id)
+        written.map_err(StoreError::io("write", &path))
     }
 }

@@ -1,14 +1,13 @@
-//! Which runs may be deleted. A run that broke a promise is deleted only on explicit request, or to meet a size limit.
+//! Which of the runs that may be deleted have to go: by their age, by their number, or for a size limit.
 
-use crate::error::StoreError;
 use crate::id::RunId;
-use crate::store::Store;
-use crate::summary::{RunStatus, RunSummary};
+use crate::index::{Index, IndexError};
+use crate::keeping::Kept;
+use crate::size_limit::Excess;
 use chrono::{DateTime, TimeDelta, Utc};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 
 /// Retention rules. A run is deleted only if no rule keeps it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -30,7 +29,7 @@ pub struct Policy {
     pub rules: Retention,
     /// The rules for the runs of these names.
     pub of_names: BTreeMap<String, Retention>,
-    /// Runs that stay whatever the rules say, by their ids.
+    /// The runs of campaigns that have not ended, by their ids.
     pub held: BTreeSet<String>,
     /// The most bytes that the store may take on its disk.
     pub max_bytes: Option<u64>,
@@ -49,60 +48,62 @@ impl From<Retention> for Policy {
     }
 }
 
-/// Whether the run is over, judged, and without any violation.
-pub fn may_be_deleted(run: &RunSummary) -> bool {
-    run.status != RunStatus::Running
-        && run.violations == 0
-        && matches!(run.verdict.as_deref(), Some("valid" | "unknown"))
+impl Policy {
+    /// Whether it can delete anything.
+    #[must_use]
+    pub fn is_given(&self) -> bool {
+        self.rules.is_given()
+            || self.of_names.values().any(Retention::is_given)
+            || self.max_bytes.is_some()
+    }
 }
 
-impl Store {
-    /// The runs that may be deleted, oldest first. These stay whatever the rules say: runs with a violation, runs in progress, runs
-    /// without a verdict (they may hold one), runs whose start is unknown, and runs that are held or pinned.
-    pub fn expired(&self, policy: &Policy, runs: &[RunSummary], now: DateTime<Utc>) -> Vec<RunId> {
-        let started = |run: &RunSummary| {
-            let at = DateTime::parse_from_rfc3339(run.started.as_deref()?).ok()?;
-            Some(at.with_timezone(&Utc))
-        };
-        let mut newest_first: Vec<(DateTime<Utc>, &RunSummary)> =
-            runs.iter().filter_map(|run| Some((started(run)?, run))).collect();
-        newest_first.sort_by(|a, b| (b.0, &b.1.id).cmp(&(a.0, &a.1.id)));
-        let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
-        let mut expired = Vec::new();
-        for (started, run) in newest_first {
-            let rank = seen.entry(&run.name).or_default();
-            *rank += 1;
-            let rules = policy.of_names.get(&run.name).unwrap_or(&policy.rules);
-            let old = rules.days.is_none_or(|d| now - started > TimeDelta::days(i64::from(d)));
-            let many = rules.newest.is_none_or(|n| *rank > n);
-            let goes = rules.is_given() && old && many && !policy.held.contains(&run.id);
-            if goes && may_be_deleted(run) {
-                expired.extend(run.id.parse::<RunId>().ok());
-            }
-        }
-        expired.retain(|id| self.run_dir(id).is_ok_and(|dir| !dir.is_pinned()));
-        expired.reverse();
-        expired
-    }
+/// What a policy asks for at one moment.
+#[derive(Debug, Default)]
+pub struct Expired {
+    /// The runs to delete, oldest first.
+    pub runs: Vec<RunId>,
+    /// Why the store will exceed its size limit even without them.
+    pub excess: Option<Excess>,
+}
 
-    /// Deletes a run's directory. It is first renamed to a hidden name, so that no reader sees half of it and a crash leaves nothing
-    /// that looks like a run. Links to the newest run are updated.
+impl Index {
+    /// The runs that have to go under this policy. None of them is [kept](Index::kept), and only the size limit takes runs with a
+    /// violation, without a verdict or without a known start. It refreshes the index.
     ///
     /// # Errors
-    /// [`StoreError::NoSuchRun`] when it is not there, [`StoreError::Running`] while its writer is alive, [`StoreError::Io`] on a
-    /// file system error.
-    pub fn remove_run(&self, id: &RunId) -> Result<(), StoreError> {
-        let dir = self.run_dir(id)?;
-        let path = dir.path();
-        if dir.status().ok().flatten().is_some_and(|s| s.is_running()) {
-            return Err(StoreError::Running { id: id.to_string() });
+    /// As [`Index::kept`].
+    pub fn expired(&self, policy: &Policy, now: DateTime<Utc>) -> Result<Expired, IndexError> {
+        if !policy.is_given() {
+            return Ok(Expired::default());
         }
-        let doomed = path.with_file_name(format!(".deleted-{}", id.time()));
-        if doomed.exists() {
-            fs::remove_dir_all(&doomed).map_err(StoreError::io("delete", &doomed))?;
+        // A run that appears after this is not judged by the rule, so it is left alone.
+        self.refresh_all()?;
+        let (newest_first, kept) = (self.all()?, self.kept(&policy.held, now)?);
+        let (mut ranks, mut going, mut free) = (BTreeMap::new(), Vec::new(), Vec::new());
+        for run in newest_first.iter().filter(|run| kept.get(&run.id) != Some(&Kept::NoRun)) {
+            let rank = ranks.entry(&run.name).or_insert(0);
+            *rank += 1;
+            let Some(id) = run.id.parse::<RunId>().ok().filter(|_| !kept.contains_key(&run.id))
+            else {
+                continue;
+            };
+            let rules = policy.of_names.get(&run.name).unwrap_or(&policy.rules);
+            let started = run.started.as_deref().and_then(|at| at.parse::<DateTime<Utc>>().ok());
+            let is_old = started.is_some_and(|at| {
+                rules.days.is_none_or(|days| now - at > TimeDelta::days(i64::from(days)))
+            });
+            let is_surplus = rules.newest.is_none_or(|n| *rank > n);
+            if rules.is_given() && is_old && is_surplus && run.is_without_violation() {
+                going.push(id);
+            } else {
+                free.push(id);
+            }
         }
-        fs::rename(path, &doomed).map_err(StoreError::io("rename", path))?;
-        fs::remove_dir_all(&doomed).map_err(StoreError::io("delete", &doomed))?;
-        self.point_latest_anew(id.name())
+        let beyond = policy.max_bytes.map(|limit| self.store().beyond(limit, &kept, &free, &going));
+        let (more, excess) = beyond.unwrap_or_default();
+        going.extend(more);
+        going.sort_by(|a, b| a.time().cmp(b.time()));
+        Ok(Expired { runs: going, excess })
     }
 }

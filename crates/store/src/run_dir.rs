@@ -5,7 +5,7 @@ use crate::id::{RunId, component};
 use crate::provenance::Provenance;
 use crate::status::{StatusFile, WriterState};
 use crate::verification::RunEvidence;
-use crate::{atomic, id};
+use crate::{atomic, id, layout};
 use chrono::{DateTime, Utc};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -34,6 +34,8 @@ const TOP_FILES: [&str; 7] = [
 
 /// The folder that holds the earlier parts of a long history.
 const SEGMENTS: &str = "segments";
+/// The file with the addresses of the tickets that were made from a run.
+const TICKETS: &str = "tickets.txt";
 
 /// One run's directory. Holding it reserves nothing: the writer of a run is known by `status.json`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -228,6 +230,31 @@ impl RunDir {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => Ok(()),
             removed => removed.map_err(StoreError::io("delete", &path)),
         }
+    }
+
+    /// Records the address of a ticket that was made from this run, which exempts it from retention.
+    ///
+    /// # Errors
+    /// [`StoreError::Io`] on a file system error.
+    pub fn record_ticket(&self, url: &str) -> Result<(), StoreError> {
+        let path = self.path.join(TICKETS);
+        let earlier = fs::read_to_string(&path).unwrap_or_default();
+        atomic::write(&path, format!("{earlier}{url}\n").as_bytes())
+    }
+
+    pub(crate) fn has_ticket(&self) -> bool {
+        self.path.join(TICKETS).exists()
+    }
+
+    /// Whether it holds a run at all. A store may share its folder with the user's own directories.
+    pub(crate) fn is_run(&self) -> bool {
+        layout::is_run(&self.path)
+    }
+
+    /// Whether anything was recorded in it.
+    pub fn has_events(&self) -> bool {
+        self.history_path().metadata().is_ok_and(|file| file.len() > 0)
+            || self.path.join(SEGMENTS).is_dir()
     }
 
     /// Asks the process that writes the run to end it early. A signal would not do: that process may be in a container.

@@ -3,12 +3,16 @@
 use crate::atomic;
 use crate::error::StoreError;
 use crate::id::{LATEST, RunId, component, free_name};
+use crate::layout::is_run;
+use crate::owner_only::{close_store, create_private};
 use crate::run_dir::{RunDir, entries};
 use crate::summary::{Look, RunSummary};
 use chrono::{DateTime, Utc};
 use serde_json::Value;
 use std::fs;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 use std::time::{Duration, SystemTime};
 
 /// Runs of one name that start within the same millisecond move on by one each; more than this many never do.
@@ -20,6 +24,7 @@ const ROOM_BYTES_MIN: u64 = 256 << 10;
 #[derive(Debug)]
 pub struct Store {
     root: PathBuf,
+    closed: Once,
 }
 
 /// One run, read for its page.
@@ -87,9 +92,16 @@ impl Store {
         let root = root.into();
         // Absolute, so that the paths in messages work wherever they are pasted.
         let root = std::path::absolute(&root).map_err(StoreError::io("find", &root))?;
-        fs::create_dir_all(&root).map_err(StoreError::io("create", &root))?;
+        // The folders above it are the user's.
+        let created = root.parent().map_or(Ok(()), fs::create_dir_all);
+        created.and_then(|()| create_private(&root)).map_err(StoreError::io("create", &root))?;
         fs::read_dir(&root).map_err(StoreError::io("read", &root))?;
-        Ok(Store { root })
+        Ok(Store { root, closed: Once::new() })
+    }
+
+    /// Makes the store readable only by its owner. Whatever writes to it calls this first; reading changes no permission.
+    pub fn make_private(&self) {
+        self.closed.call_once(|| close_store(&self.root));
     }
 
     /// The directory that holds everything.
@@ -147,10 +159,11 @@ impl Store {
     /// # Errors
     /// [`StoreError::Taken`] when it is there already, [`StoreError::Io`] on a file system error.
     pub fn create_exactly(&self, id: &RunId, started: DateTime<Utc>) -> Result<RunDir, StoreError> {
+        self.make_private();
         let parent = self.root.join(id.name());
-        fs::create_dir_all(&parent).map_err(StoreError::io("create", &parent))?;
+        create_private(&parent).map_err(StoreError::io("create", &parent))?;
         let path = parent.join(id.time());
-        match fs::create_dir(&path) {
+        match fs::DirBuilder::new().mode(0o700).create(&path) {
             Ok(()) => {}
             Err(e) if e.kind() == std::io::ErrorKind::AlreadyExists => {
                 return Err(StoreError::Taken { id: id.to_string() });
@@ -176,6 +189,7 @@ impl Store {
     /// # Errors
     /// [`StoreError::NoSuchRun`] when it is not there, [`StoreError::Taken`] when it holds a history.
     pub fn claim(&self, id: &RunId, started: DateTime<Utc>) -> Result<RunDir, StoreError> {
+        self.make_private();
         let dir = self.run_dir(id)?;
         if fs::symlink_metadata(dir.history_path()).is_ok() {
             return Err(StoreError::Taken { id: id.to_string() });
@@ -206,8 +220,9 @@ impl Store {
     /// # Errors
     /// [`StoreError::Taken`] when it is in use, [`StoreError::Io`] on a file system error.
     pub fn adopt_as(&self, run: &RunDir, id: RunId) -> Result<RunDir, StoreError> {
+        self.make_private();
         let parent = self.root.join(id.name());
-        fs::create_dir_all(&parent).map_err(StoreError::io("create", &parent))?;
+        create_private(&parent).map_err(StoreError::io("create", &parent))?;
         let path = parent.join(id.time());
         // A directory never takes the place of one that holds something.
         match fs::rename(run.path(), &path) {
@@ -226,8 +241,9 @@ impl Store {
     /// Sets the links to the newest run of this name and of all after one was removed.
     pub(crate) fn point_latest_anew(&self, name: &str) -> Result<(), StoreError> {
         let newest_of = |name: &str| {
-            let times = entries(&self.root.join(name));
-            times.iter().rev().find_map(|t| RunId::new(name, t).ok())
+            let folder = self.root.join(name);
+            let newest = entries(&folder).into_iter().rfind(|time| is_run(&folder.join(time)));
+            RunId::new(name, &newest?).ok()
         };
         match newest_of(name) {
             Some(id) => {

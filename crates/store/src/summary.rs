@@ -244,6 +244,12 @@ impl RunSummary {
         subject_of(self.tested.clone(), self.cluster.as_deref().unwrap_or_default())
     }
 
+    /// Whether it was judged, and broke no promise.
+    #[must_use]
+    pub fn is_without_violation(&self) -> bool {
+        self.violations == 0 && matches!(self.verdict.as_deref(), Some("valid" | "unknown"))
+    }
+
     /// The tone of its answer, if it has one.
     #[must_use]
     pub fn tone(&self) -> Option<&str> {

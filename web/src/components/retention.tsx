@@ -50,9 +50,10 @@ function Rules({ data, again }: { data: Retention; again: () => void }) {
           : "No runs are deleted. To delete old ones, use `perjury serve --keep-days 30` or `--keep-newest 50`, or [keep] in a plan. "}
         {data.max_bytes === undefined
           ? "Runs with violations are never deleted. "
-          : `The store takes ${bytes(data.bytes ?? 0)}. When it exceeds ${bytes(data.max_bytes)}, its oldest runs are deleted, except the best examples of each finding and the runs that tickets and decisions refer to. `}
-        Pinned runs, unfinished or unchecked runs and runs of active campaigns always stay. Deleted runs still count in
-        the trend that you see when you filter the runs by name.
+          : `The store takes ${bytes(data.bytes ?? 0)}. When it exceeds ${bytes(data.max_bytes)}, its oldest runs are deleted. `}
+        Runs with a pin, a ticket, a decision or a share link always stay, and so do failed watches, the best examples
+        of each finding, unfinished or unchecked runs and runs of active campaigns. Deleted runs still count in trends,
+        findings and campaigns.
       </p>
       {plans.length > 0 && (
         <ul>
@@ -72,6 +73,7 @@ function Rules({ data, again }: { data: Retention; again: () => void }) {
             ` Last time, ${plural(data.last.gone, "run")} ${data.last.gone === 1 ? "was" : "were"} deleted.`}
         </p>
       )}
+      {data.last?.problem !== undefined && <p role="alert">Last time, {data.last.problem}.</p>}
       {data.would_go.length > 0 && (
         <ul class="scroll would-go" tabIndex={0} aria-label="Runs to delete">
           {data.would_go.map((id) => (

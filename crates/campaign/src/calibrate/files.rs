@@ -5,7 +5,7 @@ use super::design::{Design, DesignError};
 use super::outcome::Outcome;
 use super::summary::Calibration;
 use chrono::{DateTime, Utc};
-use perjury_store::{RunId, Store, StoreError, free_name, write_json, write_whole};
+use perjury_store::{RunId, Store, StoreError, create_private, free_name, write_json, write_whole};
 use serde::de::DeserializeOwned;
 use std::fs::{self, File};
 use std::io::Write;
@@ -59,7 +59,7 @@ impl Calibrations {
     /// # Errors
     /// [`CalibrationError::Store`] on a file system error.
     pub fn create(&self, design: &Design, now: DateTime<Utc>) -> Result<String, CalibrationError> {
-        fs::create_dir_all(&self.root).map_err(StoreError::io("create", &self.root))?;
+        create_private(&self.root).map_err(StoreError::io("create", &self.root))?;
         let many = || "of this moment: a thousand were begun".to_owned();
         let id = free_name(&self.root, "", now)
             .ok_or_else(|| CalibrationError::NoSuchCalibration(many()))?;

@@ -3,13 +3,28 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_campaign::{
-    CampaignStore, RunState, disk_usage, expired, parse_plan, policy, prune, trend,
+    CampaignState, CampaignStore, Overview, RunState, parse_plan, policy, trend,
 };
 use perjury_run::{Author, Clusters};
-use perjury_store::{Index, Policy, Retention, RunId, Store, Triages};
+use perjury_store::{Index, Policy, Retention, RunId, Store, Triages, disk_usage};
 use serde_json::json;
 use std::fs;
 use std::sync::Arc;
+
+fn expired(index: &Index, policy: &Policy, now: DateTime<Utc>) -> Vec<RunId> {
+    index.expired(policy, now).unwrap().runs
+}
+
+fn prune(
+    index: &Index,
+    campaigns: &CampaignStore,
+    policy: &Policy,
+    now: DateTime<Utc>,
+) -> Vec<RunId> {
+    let pruned = perjury_campaign::prune(index, campaigns, policy, now).unwrap();
+    assert!(pruned.failures.is_empty(), "{pruned:?}");
+    pruned.gone
+}
 
 fn place(store: &Store, name: &str, at: DateTime<Utc>, verdict: &str) -> RunId {
     let dir = store.create_run(name, at).unwrap();
@@ -41,12 +56,9 @@ fn violations_pins_and_unfinished_campaigns_stay_and_plans_have_their_own_rules(
     store.run_dir(&pinned).unwrap().pin(true).unwrap();
     let rules = Retention { days: Some(5), newest: None };
 
-    let none = expired(&index, &policy(&campaigns, Retention::default()), now).unwrap();
+    let none = expired(&index, &policy(&campaigns, Retention::default()), now);
     assert_eq!(none, []);
-    assert_eq!(
-        expired(&index, &policy(&campaigns, rules), now).unwrap(),
-        [gone.clone(), own.clone()]
-    );
+    assert_eq!(expired(&index, &policy(&campaigns, rules), now), [gone.clone(), own.clone()]);
 
     let toml = "name = \"release\"\n[keep]\nnewest = 3\n";
     let runs = parse_plan(toml)
@@ -58,7 +70,7 @@ fn violations_pins_and_unfinished_campaigns_stay_and_plans_have_their_own_rules(
     let campaign = campaigns.create("release", &stored, false, &runs, now).unwrap();
     let kept = policy(&campaigns, rules);
     assert_eq!(kept.of_names["release"], Retention { days: None, newest: Some(3) });
-    assert_eq!(prune(&index, &campaigns, &kept, now).unwrap(), std::slice::from_ref(&gone));
+    assert_eq!(prune(&index, &campaigns, &kept, now), std::slice::from_ref(&gone));
     assert!(!store.run_dir(&gone).is_ok_and(|d| d.path().exists()));
 
     let mut under_way = campaign.clone();
@@ -68,11 +80,7 @@ fn violations_pins_and_unfinished_campaigns_stay_and_plans_have_their_own_rules(
     let none_of_it = Retention { days: Some(0), newest: None };
     let mut all = policy(&campaigns, none_of_it);
     all.of_names.clear();
-    assert_eq!(
-        expired(&index, &all, now).unwrap(),
-        [young],
-        "{lost} broke a promise, {own} is wanted"
-    );
+    assert_eq!(expired(&index, &all, now), [young], "{lost} broke a promise, {own} is wanted");
 }
 
 /// Deleting runs must not make violations look more likely, whether the runs belong to a campaign or not.
@@ -96,7 +104,7 @@ fn retention_does_not_raise_the_probability_of_a_violation() {
     };
     assert_eq!((counted("single"), counted("night-acks-1")), ((1, 4, 1), (1, 3, 1)));
     let policy = Policy::from(Retention { days: Some(5), newest: None });
-    assert_eq!(prune(&index, &campaigns, &policy, now).unwrap().len(), 7);
+    assert_eq!(prune(&index, &campaigns, &policy, now).len(), 7);
     assert_eq!(index.all().unwrap().len(), 2, "the violations");
     assert_eq!((counted("single"), counted("night-acks-1")), ((1, 4, 1), (1, 3, 1)));
     let gone = trend(&index, &campaigns, "single").unwrap();
@@ -171,14 +179,79 @@ fn a_size_limit_keeps_examples_decisions_pins_and_all_counts() {
         )
     };
     let before = counts();
-    assert_eq!(prune(&index, &campaigns, &Policy::default(), now).unwrap(), []);
+    assert_eq!(prune(&index, &campaigns, &Policy::default(), now), []);
 
     let limited = |bytes| Policy { max_bytes: Some(bytes), ..Policy::default() };
     let nights = |ids: Vec<RunId>| {
         Vec::from_iter(ids.iter().map(|id| runs.iter().position(|own| own == id).unwrap()))
     };
-    assert_eq!(nights(prune(&index, &campaigns, &limited(8 << 20), now).unwrap()), [1, 3, 5, 6, 8]);
+    assert_eq!(nights(prune(&index, &campaigns, &limited(8 << 20), now)), [1, 3, 5, 6, 8]);
     assert!(disk_usage(root.path()) <= 8 << 20);
-    assert_eq!(nights(prune(&index, &campaigns, &limited(1 << 20), now).unwrap()), [9, 10, 11]);
+    assert_eq!(nights(prune(&index, &campaigns, &limited(1 << 20), now)), [9, 10, 11]);
     assert_eq!((counts(), before.0, before.1), (before.clone(), 8, 12));
+}
+
+#[test]
+fn every_rule_keeps_what_people_refer_to() {
+    let now = Utc::now();
+    let by_number = Policy::from(Retention { days: None, newest: Some(0) });
+    let by_age = Policy::from(Retention { days: Some(0), newest: None });
+    let by_size = Policy { max_bytes: Some(1), ..Policy::default() };
+    for policy in [by_number, by_age, by_size] {
+        let root = tempfile::tempdir().unwrap();
+        let store = Arc::new(Store::open(root.path()).unwrap());
+        let index = Index::open(Arc::clone(&store)).unwrap();
+        let campaigns = CampaignStore::open(Arc::clone(&store)).unwrap();
+        let [plain, ticket, decided, shared, once_shared] =
+            [5, 4, 3, 2, 1].map(|days| place(&store, "a", now - TimeDelta::days(days), "valid"));
+        store.run_dir(&ticket).unwrap().record_ticket("https://bugs.example/1").unwrap();
+        let subject = store.load(&decided).unwrap().summary.subject().allowing();
+        Triages::of(&store)
+            .mark_reported(&subject, "x", "https://bugs.example/2", Some(decided.to_string()))
+            .unwrap();
+        let links = json!([
+            {"name": "admin"},
+            {"run": shared, "expires": now + TimeDelta::hours(1)},
+            {"run": once_shared, "expires": now - TimeDelta::hours(1)},
+        ]);
+        fs::create_dir(root.path().join(".access")).unwrap();
+        fs::write(root.path().join(".access/tokens.json"), "[").unwrap();
+        assert!(index.expired(&policy, now).is_err(), "nothing is known to be free");
+        fs::write(root.path().join(".access/tokens.json"), links.to_string()).unwrap();
+        assert_eq!(prune(&index, &campaigns, &policy, now), [plain, once_shared], "{policy:?}");
+    }
+}
+
+#[test]
+fn a_campaign_has_the_same_totals_after_its_runs_were_deleted() {
+    let root = tempfile::tempdir().unwrap();
+    let store = Arc::new(Store::open(root.path()).unwrap());
+    let (index, now) = (Index::open(Arc::clone(&store)).unwrap(), Utc::now());
+    let campaigns = CampaignStore::open(Arc::clone(&store)).unwrap();
+    let toml = "name = \"night\"\nseeds = [1, 2, 3, 4]\n";
+    let runs = parse_plan(toml)
+        .unwrap()
+        .expand(Clusters::default().for_author(Author::User), &|_| Err("none".into()))
+        .unwrap();
+    let mut campaign = campaigns.create("night", toml, false, &runs, now).unwrap();
+    for (run, days) in campaign.runs.iter_mut().zip(1..) {
+        let id = place(&store, "night", now - TimeDelta::days(days), "invalid");
+        let dir = store.run_dir(&id).unwrap();
+        let mut report: serde_json::Value = dir.report().unwrap().unwrap();
+        report["ledger"] = json!({"acknowledged": 100, "present": 100, "duplicated": days});
+        dir.write_report(&report).unwrap();
+        (run.run, run.state) = (Some(id.to_string()), RunState::Done);
+        run.verdict = Some("invalid".into());
+    }
+    campaign.state = CampaignState::Done;
+    let file = root.path().join(".campaigns").join(&campaign.id).join("campaign.json");
+    fs::write(file, serde_json::to_string(&campaign).unwrap()).unwrap();
+    let before = Overview::read(&campaign, &campaigns, &index).unwrap();
+    assert!(before.conclusion.contains("4 runs duplicated 10"), "{}", before.conclusion);
+    // A full disk has cut an earlier record within a character.
+    fs::create_dir(root.path().join(".campaigns/gone")).unwrap();
+    fs::write(root.path().join(".campaigns/gone/night.jsonl"), b"{\"id\":\"\xc3").unwrap();
+    let limited = Policy { max_bytes: Some(1), ..policy(&campaigns, Retention::default()) };
+    assert_eq!(prune(&index, &campaigns, &limited, now).len(), 2);
+    assert_eq!(Overview::read(&campaign, &campaigns, &index).unwrap(), before);
 }

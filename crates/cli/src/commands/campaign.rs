@@ -327,8 +327,13 @@ fn text_of(campaigns: &CampaignStore, campaign: &Campaign) -> Result<String> {
     let row = |run: &CampaignRun| {
         let [verdict, records, finding] = match stored(campaigns.store(), run) {
             Some(stored) => runs::outcome(&stored.summary),
-            None => [json!(run.state).as_str().unwrap_or_default(), "", ""]
-                .map(|text| (text.to_owned(), PLAIN)),
+            None => match run.verdict.as_deref() {
+                Some(verdict) => {
+                    [verdict, "", "the run was deleted"].map(|it| (it.to_owned(), PLAIN))
+                }
+                None => [json!(run.state).as_str().unwrap_or_default(), "", ""]
+                    .map(|text| (text.to_owned(), PLAIN)),
+            },
         };
         [(run.summary.clone(), PLAIN), verdict, records, finding]
     };

@@ -11,6 +11,7 @@ use crate::exit::usage;
 use crate::fail_on::FailOn;
 use crate::known::KnownArgs;
 use crate::memory::MemoryArgs;
+use crate::out_file::OutFile;
 use crate::output::{self, Output};
 use crate::reading::{ReadingArgs, SidesArgs};
 use crate::summary::Next;
@@ -231,6 +232,16 @@ impl Args {
         }
         self
     }
+
+    /// Every file and folder that the check reads.
+    fn inputs(&self) -> Vec<PathBuf> {
+        let logs = self
+            .broker_log
+            .iter()
+            .flat_map(|log| [log.as_str(), log.split_once('=').map_or("", |it| it.1)]);
+        let given = [&self.paths[..], &self.sides.sent, &self.sides.received].concat();
+        given.into_iter().chain(logs.map(PathBuf::from)).chain(self.known.file.clone()).collect()
+    }
 }
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
@@ -370,6 +381,7 @@ fn whole(
     check_config: &mut CheckConfig,
     quiet: bool,
 ) -> Result<Checked> {
+    let csv = args.csv.as_deref().map(|path| OutFile::new(path, &args.inputs())).transpose()?;
     args.memory.apply()?;
     let kept = args.keep.as_ref().map(|name| keep(args, name, reading, &check_config.arguments));
     let (kept, in_memory, mut unkept) = match kept.transpose()? {
@@ -416,19 +428,10 @@ fn whole(
             saved => saved?,
         }
     }
-    if let Some(path) = &args.csv {
-        if given
-            .iter()
-            .any(|read| path.exists() && read.canonicalize().ok() == path.canonicalize().ok())
-        {
-            return Err(usage(format!(
-                "--csv would overwrite {}, which is being checked",
-                path.display()
-            )));
-        }
-        let (options, mut text) = (check_config.options_for(&history.header), Vec::new());
-        perjury_evidence::write_csv(&damaged_records(&history, &options, &report), &mut text)?;
-        super::evidence::write(path, &text)?;
+    if let Some(csv) = csv {
+        let damaged =
+            damaged_records(&history, &check_config.options_for(&history.header), &report);
+        csv.write_with(|to| perjury_evidence::write_csv(&damaged, to))?;
     }
     if args.explain {
         output::explain(&report, &history)?;
@@ -482,7 +485,7 @@ fn next(args: &Args, path: &Path, check_config: &CheckConfig) -> Vec<Next> {
 
 /// The run at this path, if it may get a new report.
 fn to_save(path: &Path) -> Result<RunDir> {
-    let (_, run) = stores::run_at(path).ok_or_else(|| {
+    let (store, run) = stores::run_at(path).ok_or_else(|| {
         usage(format!(
             "--save: {} is not a run directory; give STORE/NAME/TIME with a history.jsonl inside",
             path.display()
@@ -492,6 +495,7 @@ fn to_save(path: &Path) -> Result<RunDir> {
     if run.status()?.is_some_and(|s| s.is_running()) {
         return Err(usage(format!("--save: {id} is in progress and writes its own report")));
     }
+    store.make_private();
     Ok(run)
 }
 

@@ -2,14 +2,14 @@
 
 use crate::commands::check;
 use crate::exit::usage;
+use crate::out_file::OutFile;
 use crate::progress;
 use crate::reading::ReadingArgs;
-use anyhow::{Context, Result};
+use anyhow::Result;
 use perjury_checker::Options;
 use perjury_history::parts::{SEGMENTS, segment_names};
 use perjury_history::{History, edn, jsonl};
-use std::fs::File;
-use std::io::{self, BufWriter, Write};
+use std::io::{self, Write};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -67,34 +67,43 @@ impl Form {
         out.flush()
     }
 
-    /// Writes it into a file, or to stdout for `-`.
-    pub(crate) fn save(self, history: &History, into: &Path) -> Result<()> {
-        if into == Path::new("-") {
-            return match self.write(history, BufWriter::new(io::stdout())) {
-                // The reader closed the pipe.
-                Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-                other => other.context("cannot write the history"),
-            };
+    /// Writes it into a file.
+    pub(crate) fn save(self, history: &History, into: &OutFile) -> Result<()> {
+        into.write_with(|to| self.write(history, to))
+    }
+}
+
+/// Where a history is written.
+pub(crate) enum Destination<'a> {
+    File(OutFile),
+    /// A directory, for segments of this many events.
+    Segments(&'a Path, NonZeroUsize),
+}
+
+impl Destination<'_> {
+    /// The file at this path, or the directory if segments are wanted.
+    pub(crate) fn new<'a>(
+        path: &'a Path,
+        segments: Option<NonZeroUsize>,
+        inputs: &[PathBuf],
+    ) -> Result<Destination<'a>> {
+        match segments {
+            Some(events) => refuse_taken(path).map(|()| Destination::Segments(path, events)),
+            None => OutFile::new(path, inputs).map(Destination::File),
         }
-        // Half a history would be mistaken for a whole one, so a file is renamed into place at the end. Pipes, devices and links
-        // are written directly.
-        let is_file = into.symlink_metadata().map_or(true, |there| there.is_file());
-        let temporary = into.with_added_extension(format!("{:08x}.tmp", rand::random::<u32>()));
-        let place = if is_file { temporary } else { into.to_owned() };
-        let file = File::create(&place)
-            .map_err(|e| usage(format!("cannot write {}: {e}", into.display())))?;
-        let mut written = self.write(history, BufWriter::with_capacity(1 << 20, file));
-        if is_file {
-            written = written.and_then(|()| std::fs::rename(&place, into));
-            // It is gone unless something failed, and then the first error matters.
-            let _ = std::fs::remove_file(&place);
+    }
+
+    /// Writes the history. Segments are always Parquet.
+    pub(crate) fn save(&self, history: &History, form: Form) -> Result<()> {
+        match self {
+            Destination::File(file) => form.save(history, file),
+            Destination::Segments(folder, events) => save_segments(history, *events, folder),
         }
-        written.with_context(|| format!("cannot write {}", into.display()))
     }
 }
 
 /// Refuses a segment folder that already exists: another history's segments would be mistaken for the new one's.
-pub(crate) fn refuse_taken(folder: &Path) -> Result<()> {
+fn refuse_taken(folder: &Path) -> Result<()> {
     let is_empty = || folder.read_dir().is_ok_and(|mut all| all.next().is_none());
     if folder == Path::new("-") || (folder.exists() && !is_empty()) {
         return Err(usage(format!(
@@ -106,7 +115,7 @@ pub(crate) fn refuse_taken(folder: &Path) -> Result<()> {
 }
 
 /// Writes a history into a directory, in segments of this many events.
-pub(crate) fn save_segments(history: &History, events: NonZeroUsize, folder: &Path) -> Result<()> {
+fn save_segments(history: &History, events: NonZeroUsize, folder: &Path) -> Result<()> {
     if history.header.part.is_some() {
         return Err(usage(
             "--segments: the input is only a part of a history; give its run directory",
@@ -118,28 +127,23 @@ pub(crate) fn save_segments(history: &History, events: NonZeroUsize, folder: &Pa
         let segment =
             part.header.part.filter(|place| place.goes_on).map(|place| segment_names(place.number));
         let name = segment.map_or_else(|| "history.parquet".into(), |[columns, _]| columns);
-        Form::Parquet.save(&part, &folder.join(name))
+        Form::Parquet.save(&part, &OutFile::new(&folder.join(name), &[])?)
     })
 }
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
-    let to = args.segments.map(|_| refuse_taken(&args.into).map(|()| Form::Parquet)).transpose()?;
+    let to = args.segments.map(|_| Form::Parquet);
     let to = to.or(args.to).or_else(|| Form::of(&args.into)).ok_or_else(|| {
         usage(format!(
             "cannot tell the format from the name {}: give --to jsonl, jepsen-edn or parquet",
             args.into.display()
         ))
     })?;
-    let read =
-        || check::read(std::slice::from_ref(&args.from), args.reading.reading(&Options::default()));
-    let (history, from) = progress::during("reading", quiet, read)?;
-    if from.canonicalize().ok().zip(args.into.canonicalize().ok()).is_some_and(|(a, b)| a == b) {
-        return Err(usage(format!("{} would overwrite itself: name another file", from.display())));
-    }
-    progress::during("writing", quiet, || match args.segments {
-        Some(events) => save_segments(&history, events, &args.into),
-        None if to == Form::Parquet => Form::WholeRows.save(&history, &args.into),
-        None => to.save(&history, &args.into),
-    })?;
+    let inputs = std::slice::from_ref(&args.from);
+    let into = Destination::new(&args.into, args.segments, inputs)?;
+    let read = || check::read(inputs, args.reading.reading(&Options::default()));
+    let (history, _) = progress::during("reading", quiet, read)?;
+    let form = if to == Form::Parquet { Form::WholeRows } else { to };
+    progress::during("writing", quiet, || into.save(&history, form))?;
     Ok(ExitCode::SUCCESS)
 }

@@ -2,6 +2,7 @@
 
 use crate::audits::StoredAudit;
 use crate::exit::{self, usage};
+use crate::out_file::OutFile;
 use crate::output;
 use crate::stores;
 use anyhow::{Context, Result};
@@ -10,10 +11,9 @@ use perjury_evidence::{
     EvidenceError, EvidenceOptions, MASKED_VALUE, Redaction, SecretKey, Source, bundle,
     records_csv, report_page,
 };
-use perjury_store::{RunId, Store};
+use perjury_store::{RunDir, RunId, Store};
 use serde_json::json;
 use std::fs;
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -88,6 +88,21 @@ impl EvidenceArgs {
         root.is_dir().then(|| stores::there(&root)).transpose()
     }
 
+    /// The file at this path, unless the evidence is made from it.
+    pub(super) fn out_file(&self, path: &Path) -> Result<OutFile> {
+        // The files of a stored run are safe anyway.
+        let history = Some(PathBuf::from(&self.run)).filter(|run| run.is_file());
+        OutFile::new(path, &Vec::from_iter(history.into_iter().chain(self.sign.clone())))
+    }
+
+    /// The directory of the run, also if its history was named.
+    pub(super) fn run_dir(&self) -> Result<Option<RunDir>> {
+        Ok(match self.stored()? {
+            Some((root, id)) => Some(stores::there(&root)?.run_dir(&id)?),
+            None => stores::run_with(Path::new(&self.run)),
+        })
+    }
+
     /// The store and the run that the argument means; `None` for a history file.
     fn stored(&self) -> Result<Option<(PathBuf, RunId)>> {
         if let Some(wanted) = self.anomaly.as_deref()
@@ -145,6 +160,7 @@ pub(super) fn mended(error: EvidenceError) -> anyhow::Error {
 }
 
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
+    let out = args.out.as_deref().map(|path| args.what.out_file(path)).transpose()?;
     let (source, wanted, key) = args.what.read()?;
     if let Some(tracker) = args.ticket_for {
         let made = bundle(source, &wanted, key.as_ref()).map_err(mended)?;
@@ -154,16 +170,16 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         return output::write(&ticket.to_string()).map(|()| ExitCode::SUCCESS);
     }
     let ending = args.out.as_ref().and_then(|out| Some(out.extension()?.to_str()?.to_lowercase()));
-    if let (Some(out), Some("csv")) = (&args.out, ending.as_deref()) {
+    if let (Some(out), Some("csv")) = (&out, ending.as_deref()) {
         if key.is_some() {
             return Err(usage("--sign: a CSV file cannot hold a signature"));
         }
         let table = records_csv(source, &wanted).map_err(mended)?;
-        write(out, &table)?;
+        out.write(&table)?;
         if let rows @ 1.. = String::from_utf8_lossy(&table).matches(MASKED_VALUE).count() {
             output::to_stderr(&format!("note    in {rows} of the rows, {MASKED_VALUE}"));
         }
-        return output::write(&out.display().to_string()).map(|()| ExitCode::SUCCESS);
+        return out.announce().map(|()| ExitCode::SUCCESS);
     }
     let (bytes, name) = if matches!(ending.as_deref(), Some("html" | "htm")) {
         let (html, name) = report_page(source, &wanted, key.as_ref()).map_err(mended)?;
@@ -181,25 +197,11 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         }
         (made.bytes, made.file_name)
     };
-    let out = args.out.clone().unwrap_or_else(|| name.into());
-    write(&out, &bytes)?;
-    output::write(&out.display().to_string())?;
+    let out = out.map_or_else(|| args.what.out_file(Path::new(&name)), Ok)?;
+    out.write(&bytes)?;
+    out.announce()?;
     if !quiet {
-        eprintln!("{} bytes; perjury verify {} checks it", bytes.len(), out.display());
+        eprintln!("{} bytes; perjury verify {} checks it", bytes.len(), out.path().display());
     }
     Ok(ExitCode::from(exit::VALID))
-}
-
-/// Writes the file atomically.
-pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<()> {
-    let name = path.file_name().and_then(|n| n.to_str()).unwrap_or("evidence");
-    let temporary = path.with_file_name(format!(".{name}.{}.tmp", std::process::id()));
-    let written = fs::File::create_new(&temporary)
-        .and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()))
-        .and_then(|()| fs::rename(&temporary, path));
-    if written.is_err() {
-        // It may not exist; what matters is the first error.
-        let _ = fs::remove_file(&temporary);
-    }
-    written.map_err(|e| usage(format!("cannot write {}: {e}", path.display())))
 }

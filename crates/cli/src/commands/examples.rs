@@ -1,6 +1,7 @@
 //! `perjury examples`: the files that the manual's guides use, for those who have no checkout.
 
 use crate::exit::usage;
+use crate::out_file::OutFile;
 use crate::output;
 use anyhow::Result;
 use std::fs;
@@ -45,11 +46,9 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     for (name, text) in HISTORIES.iter().chain(PROGRAMS) {
         let path = args.directory.join(name);
         if !path.exists() {
-            let written = path
-                .parent()
-                .map_or(Ok(()), fs::create_dir_all)
-                .and_then(|()| fs::write(&path, text));
-            written.map_err(|error| usage(format!("cannot write {}: {error}", path.display())))?;
+            let made = path.parent().map_or(Ok(()), fs::create_dir_all);
+            made.map_err(|error| usage(format!("cannot write {}: {error}", path.display())))?;
+            OutFile::new(&path, &[])?.write(text.as_bytes())?;
         }
         output::write(&path.display().to_string())?;
     }

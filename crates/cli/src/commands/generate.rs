@@ -1,19 +1,26 @@
 //! `perjury generate`: simulated histories with known ground truth.
 
-use crate::commands::convert::{Form, refuse_taken, save_segments};
+use crate::commands::check;
+use crate::commands::convert::{Destination, Form};
 use crate::exit::usage;
 use crate::memory::MemoryArgs;
+use crate::out_file::OutFile;
 use crate::output;
 use crate::progress;
-use anyhow::{Context, Result};
-use perjury_history::SubVia;
+use anyhow::Result;
+use perjury_history::jsonl::{self, ReadOptions};
+use perjury_history::{Header, SubVia};
 use perjury_sim::{Defect, Mix, Options, Truth};
+use std::fs::File;
+use std::io::BufReader;
 use std::num::NonZeroUsize;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// An operation has two events, and histories number theirs with 32 bits.
 const OPERATIONS_MAX: u64 = 2_000_000_000;
+/// Marks the header of a history in Jepsen's shape, which does not name its recorder.
+const GENERATED: &str = "generated";
 
 /// Arguments of `perjury generate`.
 #[derive(clap::Args)]
@@ -36,7 +43,7 @@ pub(crate) struct Args {
     /// Format of the history.
     #[arg(long, default_value = "jsonl")]
     format: Form,
-    /// File to write, or - for stdout.
+    /// File to write, or - for stdout. An existing file is replaced only if it is a generated history.
     #[arg(long, default_value = "-")]
     out: PathBuf,
     /// Write --out as a directory of Parquet segments with this many events each, as long runs do.
@@ -133,7 +140,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         }
         return Ok(ExitCode::SUCCESS);
     }
-    args.segments.map(|_| refuse_taken(&args.out)).transpose()?;
+    let (out, truth_file) = outputs(args)?;
     args.memory.apply()?;
     let base = match args.shape {
         Shape::Native => Options { operations: args.operations, ..Options::seeded(args.seed) },
@@ -145,17 +152,48 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let defects =
         defects.map_err(|e| usage(format!("--defect: {e}; --list-defects lists the defects")))?;
     let options = Options { defects, ..base };
-    let (history, truth) =
+    let (mut history, truth) =
         progress::during("simulating", quiet, || perjury_sim::generate(&options));
-    progress::during("writing", quiet, || match args.segments {
-        Some(events) => save_segments(&history, events, &args.out),
-        None => args.format.save(&history, &args.out),
-    })?;
-    if let Some(path) = &args.truth {
-        let text = serde_json::to_string_pretty(&described(&truth))?;
-        std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))?;
+    if !is_simulated(&history.header) {
+        history.header.other.insert(GENERATED.into(), true.into());
+    }
+    progress::during("writing", quiet, || out.save(&history, args.format))?;
+    if let Some(file) = truth_file {
+        file.write(&serde_json::to_vec_pretty(&described(&truth))?)?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Where the history and the truth go. What was generated can be generated again, but a recording cannot.
+fn outputs(args: &Args) -> Result<(Destination<'_>, Option<OutFile>)> {
+    let truth = args.truth.as_deref().map(|path| OutFile::new(path, &[])?.only_over(is_truth));
+    let truth = truth.transpose()?;
+    Ok(match Destination::new(&args.out, args.segments, &[])? {
+        Destination::File(file) => {
+            let truth = truth.map(|truth| truth.apart_from(&file)).transpose()?;
+            (Destination::File(file.only_over(is_generated)?), truth)
+        }
+        segments => (segments, truth),
+    })
+}
+
+fn is_generated(path: &Path) -> bool {
+    let first_line = File::open(path).ok().and_then(|file| {
+        jsonl::read_header(BufReader::new(file), "the output", &ReadOptions::default()).ok()
+    });
+    let whole = || Some(check::read_local(&[path.to_owned()], None).ok()?.0.header);
+    first_line.or_else(whole).is_some_and(|header| is_simulated(&header))
+}
+
+fn is_simulated(header: &Header) -> bool {
+    header.versions.get("perjury").is_some_and(|it| it == "sim")
+        || header.other.contains_key(GENERATED)
+}
+
+fn is_truth(path: &Path) -> bool {
+    let read = |file| serde_json::from_reader::<_, serde_json::Value>(BufReader::new(file)).ok();
+    let truth = File::open(path).ok().and_then(read);
+    truth.is_some_and(|truth| truth["must"].is_object() && truth["may"].is_array())
 }
 
 fn described(truth: &Truth) -> serde_json::Value {

@@ -1,6 +1,7 @@
 //! `perjury completions` and `perjury man`: what clap generates from the command line's description.
 
 use crate::exit::usage;
+use crate::out_file::OutFile;
 use crate::{help, output};
 use anyhow::Result;
 use clap::Arg;
@@ -9,7 +10,7 @@ use clap_complete::Shell;
 use perjury_run::{DRIVERS, Workload};
 use perjury_testbed::Bug;
 use perjury_worker::plan::FaultKind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// Arguments of `perjury completions`.
@@ -56,15 +57,22 @@ fn with_values(arg: Arg) -> Arg {
     arg.value_parser(PossibleValuesParser::new(values))
 }
 
+/// Writes the page of a command, and those of its subcommands.
+fn write_pages(command: &clap::Command, dir: &Path) -> Result<()> {
+    let page = clap_mangen::Man::new(command.clone());
+    OutFile::new(&dir.join(page.get_filename()), &[])?.write_with(|to| page.render(to))?;
+    let mut shown = command.get_subcommands().filter(|sub| !sub.is_hide_set());
+    shown.try_for_each(|sub| write_pages(sub, dir))
+}
+
 pub(crate) fn man(args: &Man) -> Result<ExitCode> {
     let mut all = help::manual().disable_help_subcommand(true);
+    all.build();
     if let Some(dir) = &args.dir {
         std::fs::create_dir_all(dir)
-            .and_then(|()| clap_mangen::generate_to(all, dir))
             .map_err(|e| usage(format!("cannot write the pages to {}: {e}", dir.display())))?;
-        return Ok(ExitCode::SUCCESS);
+        return write_pages(&all, dir).map(|()| ExitCode::SUCCESS);
     }
-    all.build();
     let wanted = args.command.iter().try_fold(&all, |command, name| command.find_subcommand(name));
     let wanted = wanted.ok_or_else(|| {
         usage(format!("there is no command {:?}; `perjury -h` lists them", args.command.join(" ")))

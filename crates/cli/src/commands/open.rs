@@ -1,9 +1,10 @@
 //! `perjury open`: the report of a run in a browser. It is the one-file report, so no server is needed.
 
-use super::evidence::{self, mended};
+use super::evidence::mended;
 use super::verify;
 use crate::audits::StoredAudit;
 use crate::exit::usage;
+use crate::out_file::OutFile;
 use crate::{output, progress, stores};
 use anyhow::{Context, Result, anyhow};
 use perjury_campaign::audit::Scorecard;
@@ -42,6 +43,7 @@ fn page_of_run(args: &Args, quiet: bool) -> Result<PathBuf> {
     if run.status().ok().flatten().is_some_and(|status| status.is_running()) {
         return Err(usage(format!("{} is still in progress; {serve} shows it live", run.id())));
     }
+    store.make_private();
     let page = run.path().join(PAGE);
     let write = || -> Result<()> {
         let source = Source::run(&store, run.id())?;
@@ -59,16 +61,17 @@ fn page_of_audit(audit: &StoredAudit) -> Result<PathBuf> {
     let html = page_with(&Scorecard::page_data(&[card]))
         .context("the one-file page has no place for data")?;
     let page = audit.campaigns.plan_file(&audit.campaign.id)?.with_file_name("scorecard.html");
-    evidence::write(&page, html.as_bytes())?;
+    write_whole(&page, html.as_bytes())?;
     Ok(page)
 }
 
 /// The page is made anew from the bundle's history, since the one inside is a stranger's script.
 fn page_of_bundle(path: &Path) -> Result<PathBuf> {
     let page = std::path::absolute(path)?.with_added_extension("html");
+    let out = OutFile::new(&page, &[path.to_owned()])?;
     let source = Source::history(path).map_err(mended)?;
     let (html, _) = report_page(source, &EvidenceOptions::default(), None).map_err(mended)?;
-    evidence::write(&page, html.as_bytes())?;
+    out.write(html.as_bytes())?;
     Ok(page)
 }
 

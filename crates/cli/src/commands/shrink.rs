@@ -4,8 +4,9 @@ pub(super) mod rerun;
 
 use crate::commands::check::{self, CheckConfigArgs};
 use crate::exit::usage;
+use crate::out_file::OutFile;
 use crate::output;
-use anyhow::{Context, Result};
+use anyhow::Result;
 use perjury_checker::{Options, Progress, Shrunk, check as judge, shrink};
 use perjury_history::formats::{FileFormat, Reading};
 use perjury_history::{History, jsonl};
@@ -64,8 +65,10 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if args.rerun {
         return rerun::run(args, &located, quiet);
     }
+    let inputs = [located];
+    let out = args.out.as_deref().map(|path| OutFile::new(path, &inputs)).transpose()?;
     let check_config = args.check_config.check_config([])?;
-    let (mut history, path) = check::read(&[located], Reading::in_format(args.format))?;
+    let (mut history, path) = check::read(&inputs, Reading::in_format(args.format))?;
     check::note_options(&history.header);
     let options = check_config.options_for(&history.header);
     // The small history shows its anomaly under these options.
@@ -91,8 +94,8 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     {
         note.insert("path".into(), path.display().to_string().into());
     }
-    if let Some(out) = &args.out {
-        save(&small.history, out)?;
+    if let Some(out) = out {
+        out.write_with(|to| jsonl::write(&small.history, to))?;
     }
     let text = match args.output {
         Form::Text => text(&small, &history, &options, args.out.as_deref())?,
@@ -100,17 +103,6 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     };
     output::write(&text)?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// Writes the history atomically.
-fn save(history: &History, out: &Path) -> Result<()> {
-    let folder = out.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    let cannot = || format!("cannot write {}", out.display());
-    let mut temporary = tempfile::NamedTempFile::new_in(folder).with_context(cannot)?;
-    jsonl::write(history, std::io::BufWriter::new(temporary.as_file_mut())).with_context(cannot)?;
-    temporary.as_file().sync_all().with_context(cannot)?;
-    temporary.persist(out).with_context(cannot)?;
-    Ok(())
 }
 
 fn summary(small: &Shrunk, whole: &History) -> String {

@@ -1,12 +1,13 @@
 //! `perjury reindex` and `perjury prune`: the upkeep of a store.
 
+use crate::exit::usage;
 use crate::output;
 use crate::stores;
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use bytesize::ByteSize;
 use chrono::Utc;
-use perjury_campaign::{CampaignStore, disk_usage, expired, policy};
-use perjury_store::{Index, Policy, Retention};
+use perjury_campaign::{CampaignStore, Pruned, policy};
+use perjury_store::{Expired, Index, Policy, Retention};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -57,8 +58,7 @@ pub(crate) fn reindex(args: &Reindex) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Deletes runs that no rule keeps. Only a size limit deletes runs with a violation. Runs that nobody judged, that are pinned,
-/// or that belong to a campaign that is not over always stay.
+/// Deletes runs that no rule keeps. Only a size limit deletes runs with a violation.
 pub(crate) fn prune(args: &Prune) -> Result<ExitCode> {
     let index = open(&args.store)?;
     let campaigns = CampaignStore::open(Arc::clone(index.store()))?;
@@ -66,21 +66,22 @@ pub(crate) fn prune(args: &Prune) -> Result<ExitCode> {
     // A manual prune applies to all names; the rules in plans are for the service.
     let max_bytes = args.max_size.map(|size| size.as_u64());
     let policy = Policy { of_names: BTreeMap::new(), max_bytes, ..policy(&campaigns, asked) };
-    let (runs, what) = if args.dry_run {
-        (expired(&index, &policy, Utc::now())?, "would go")
+    let (pruned, what) = if args.dry_run {
+        let Expired { runs, excess } = index.expired(&policy, Utc::now())?;
+        (Pruned { gone: runs, failures: Vec::new(), excess }, "would go")
     } else {
         (perjury_campaign::prune(&index, &campaigns, &policy, Utc::now())?, "is gone")
     };
-    for id in runs {
+    for id in &pruned.gone {
         output::write(&format!("{id} {what}"))?;
     }
-    if let Some(limit) = args.max_size.filter(|_| !args.dry_run) {
-        let left = ByteSize::b(disk_usage(index.store().root()));
-        if left > limit {
-            output::to_stderr(&format!(
-                "note    the store still takes {left}: the rest is pinned, in progress, or evidence of a finding"
-            ));
-        }
+    match pruned.problem() {
+        Some(problem) if pruned.failures.is_empty() => Err(usage(problem)),
+        Some(problem) => Err(anyhow!(problem)),
+        None if args.dry_run || index.store().room().is_ok() => Ok(ExitCode::SUCCESS),
+        None => Err(usage(format!(
+            "the disk is still full, and the store takes {} of it: give stricter rules or a smaller --max-size, or delete other files",
+            ByteSize::b(perjury_store::disk_usage(index.store().root()))
+        ))),
     }
-    Ok(ExitCode::SUCCESS)
 }

@@ -1,7 +1,8 @@
 //! `perjury ticket`: the report of a run in a bug tracker.
 
-use crate::commands::evidence::{EvidenceArgs, mended, write};
+use crate::commands::evidence::{EvidenceArgs, mended};
 use crate::exit::{self, usage};
+use crate::out_file::OutFile;
 use crate::output;
 use anyhow::{Context, Result, bail};
 use perjury_evidence::ticket::{
@@ -79,6 +80,8 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let target = Target::new(args.tracker, &args.url, &args.project);
     let target = target.and_then(|one| one.with_fields(args.issue_type.as_deref(), &args.field));
     let target = target.map_err(|e| usage(e.to_string()))?;
+    let (out, dir) = (args.out.as_deref(), args.what.run_dir()?);
+    let out = out.map(|path| args.what.out_file(path)).transpose()?;
     let (source, wanted, key) = args.what.read()?;
     let (subject, run) = (source.subject(), source.id().to_owned());
     let made = bundle(source, &wanted, key.as_ref()).map_err(mended)?;
@@ -110,27 +113,35 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     }
     let sender = Sender::new(args.tracker)?;
     let target = sender.with_site(target);
-    let file = args.out.clone().unwrap_or_else(|| made.file_name.clone().into());
+    let file = out.map_or_else(|| args.what.out_file(Path::new(&made.file_name)), Ok);
+    let path = args.out.clone().unwrap_or_else(|| made.file_name.clone().into());
     // Before the ticket, so that none names evidence that does not exist.
-    if args.out.is_some() || !args.tracker.takes_files() {
-        write(&file, &made.bytes)?;
-    }
+    let file = if args.out.is_some() || !args.tracker.takes_files() {
+        let file = file?;
+        file.write(&made.bytes).map(|()| Ok(file))?
+    } else {
+        file
+    };
     let created = target.created(&sender.send(create)?)?;
     output::write(&created.url)?;
     // Before the upload, so that a second call files no duplicate even if that fails.
+    let recorded = dir.map_or(Ok(()), |dir| dir.record_ticket(&created.url));
     let marked = finding
         .map(|(triages, name)| triages.mark_reported(&subject, name, &created.url, Some(run)));
     match target.attach(&created, &made).map(|attach| sender.send(attach)) {
         Some(Ok(_)) => {}
-        Some(Err(error)) => return Err(error.context(unattached(&created.url, &file, &made))),
+        Some(Err(error)) => return Err(error.context(unattached(&created.url, file, &made))),
         None if quiet => {}
         None => eprintln!(
             "GitHub's API does not accept attachments, so the evidence is in {}: drag it into a comment on the issue",
-            file.display()
+            path.display()
         ),
     }
     marked.transpose().with_context(|| {
         format!("the issue {} was created, but its finding is not marked as reported", created.url)
+    })?;
+    recorded.with_context(|| {
+        format!("the issue {} was created, but its run is not protected from pruning", created.url)
     })?;
     if triages.is_none() && signature.is_some() && !quiet {
         eprintln!(
@@ -141,9 +152,9 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
 }
 
 /// Writes the evidence that the tracker refused, and says where it is.
-fn unattached(issue: &str, file: &Path, made: &Bundle) -> String {
-    let now = match write(file, &made.bytes) {
-        Ok(()) => format!("attach {} yourself", file.display()),
+fn unattached(issue: &str, file: Result<OutFile>, made: &Bundle) -> String {
+    let now = match file.and_then(|file| file.write(&made.bytes).map(|()| file)) {
+        Ok(file) => format!("attach {} yourself", file.path().display()),
         Err(error) => error.to_string(),
     };
     format!("the issue {issue} was created, but the evidence could not be attached ({now})")

@@ -3,6 +3,7 @@
 
 use crate::commands::check;
 use crate::commands::convert::Form;
+use crate::out_file::OutFile;
 use anyhow::Result;
 use perjury_checker::{Exchange, ExchangeError, Report, check_shard};
 use perjury_history::{Format, History};
@@ -28,9 +29,10 @@ pub(crate) struct ShardArgs {
 }
 
 pub(crate) fn shard(args: &ShardArgs) -> Result<ExitCode> {
-    let (history, _) = check::read_local(std::slice::from_ref(&args.file), args.format)?;
+    let inputs = std::slice::from_ref(&args.file);
+    let (history, _) = check::read_local(inputs, args.format)?;
     for (number, shard) in history.shards(args.of).iter().enumerate() {
-        Form::Parquet.save(shard, &args.into.join(number.to_string()))?;
+        Form::Parquet.save(shard, &OutFile::new(&args.into.join(number.to_string()), inputs)?)?;
     }
     Ok(ExitCode::SUCCESS)
 }

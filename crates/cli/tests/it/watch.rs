@@ -26,8 +26,8 @@ fn operate(script: &str) -> (Output, Value, Brokers) {
 
 #[test]
 fn a_failed_command_is_no_success_although_every_record_is_there() {
-    let (output, report, _) = operate(
-        "perjury watch -b $BOOTSTRAP -o json -- sh -c 'echo to $KAFKA_BOOTSTRAP_SERVERS; exit 3'",
+    let (output, report, brokers) = operate(
+        "perjury watch -b $BOOTSTRAP --store $BROKERS/store -o json -- sh -c 'echo to $KAFKA_BOOTSTRAP_SERVERS; exit 3'",
     );
     assert_eq!(
         (output.status.code(), report["verdict"].as_str()),
@@ -37,6 +37,14 @@ fn a_failed_command_is_no_success_although_every_record_is_there() {
     );
     assert_eq!(report["notes"][0], "The command failed (exit status: 3).");
     assert!(stderr(&output).contains("to 127.0.0.1:"));
+    let store = brokers.dir.path().join("store");
+    let prune =
+        || stdout(&perjury(&["prune", "--keep-newest=0", "--store", store.to_str().unwrap()]));
+    assert_eq!(prune(), "", "a failed watch is kept");
+    let path = store.join("latest/report.json");
+    let passed = std::fs::read_to_string(&path).unwrap().replace("The command failed", "It passed");
+    std::fs::write(path, passed).unwrap();
+    assert!(prune().contains("is gone"));
 }
 
 #[test]

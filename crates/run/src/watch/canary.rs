@@ -2,8 +2,11 @@
 
 use super::{Carried, Watch, Watcher};
 use crate::{CheckConfig, Console, Finished, RunError, salvage};
+use chrono::Utc;
 use perjury_checker::{Report, Verdict};
-use perjury_store::{RunDir, RunId};
+use perjury_store::{Index, IndexError, Kept, RunDir, RunId, Store};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How many records of each partition the next run reads again, after a run that has accounted for all of its own and after any other.
@@ -133,24 +136,44 @@ fn resume(watch: &Watch<'_>) -> Result<Carried, RunError> {
 }
 
 fn prune(watch: &Watch<'_>) {
-    let mut seen = [0; KEPT.len()];
+    if let Err(error) = try_to_prune(watch) {
+        tracing::warn!(%error, "cannot delete the old runs of this watch");
+    }
+}
+
+fn try_to_prune(watch: &Watch<'_>) -> Result<(), IndexError> {
+    let (mut seen, mut old, mut empty) = ([0; KEPT.len()], Vec::new(), Vec::new());
     for dir in runs(watch).into_iter().filter(|dir| !dir.is_pinned()) {
         // On a full disk a run can save neither its report nor its end.
-        let is_empty = dir.history_path().metadata().map_or(true, |file| file.len() == 0);
-        if !is_empty && !dir.report_path().exists() {
+        let has_no_end = dir.status().ok().flatten().is_some_and(|status| status.is_running());
+        if dir.has_events() && (has_no_end || !dir.report_path().exists()) {
             let _ = salvage(&dir, &CheckConfig::default(), "its report could not be saved");
         }
-        let goes = dir.report::<Report>().ok().flatten().map_or(is_empty, |report| {
-            let (_, is_damaged, is_eventful) = weight(&report);
-            let kind = usize::from(is_eventful);
-            seen[kind] += usize::from(!is_damaged);
-            !is_damaged && seen[kind] > KEPT[kind]
-        });
-        if goes
-            && watch.store.remove_run(dir.id()).is_err()
-            && let Err(error) = std::fs::remove_dir_all(dir.path())
-        {
-            tracing::warn!(%error, "cannot delete {}", dir.id());
+        match dir.report::<Report>().ok().flatten().map(|report| weight(&report)) {
+            Some((_, false, is_eventful)) => {
+                let kind = usize::from(is_eventful);
+                seen[kind] += 1;
+                old.extend((seen[kind] > KEPT[kind]).then(|| dir.id().clone()));
+            }
+            None if !dir.has_events() => empty.push(dir),
+            _ => {}
         }
     }
+    if old.is_empty() && empty.is_empty() {
+        return Ok(());
+    }
+    let index = Index::open(Arc::new(Store::open(watch.store.root())?))?;
+    // No campaign has a watch among its runs.
+    let kept = index.kept(&BTreeSet::new(), Utc::now())?;
+    for dir in empty {
+        match kept.get(&dir.id().to_string()) {
+            // These runs are this process's, which could not record their end. They never began, so they do not count.
+            None | Some(Kept::Running) => watch.store.abandon(&dir),
+            // This fails unless a full disk has left the directory without any file.
+            Some(_) => drop(std::fs::remove_dir(dir.path())),
+        }
+    }
+    old.retain(|id| !kept.contains_key(&id.to_string()));
+    old.reverse();
+    index.delete(&old)?.failures.into_iter().next().map_or(Ok(()), |error| Err(error.into()))
 }

@@ -9,7 +9,7 @@
 use crate::access::Role;
 use chrono::{DateTime, Utc};
 use parking_lot::Mutex;
-use perjury_store::{StoreError, write_whole};
+use perjury_store::{SharedRuns, StoreError, write_whole};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
@@ -105,6 +105,8 @@ pub struct Tokens {
     cache: Mutex<Option<Cached>>,
     /// Those that end with this process.
     passing: Mutex<Vec<TokenInfo>>,
+    /// Tells whoever prunes the store which runs the passing links show.
+    shared: SharedRuns,
 }
 
 impl Tokens {
@@ -114,7 +116,8 @@ impl Tokens {
     /// [`TokenError`] if the file exists but cannot be read; then it grants no access.
     pub fn open(store_root: &Path) -> Result<Tokens, TokenError> {
         let path = folder(store_root)?.join("tokens.json");
-        let tokens = Tokens { path, cache: Mutex::default(), passing: Mutex::default() };
+        let shared = SharedRuns::of(store_root);
+        let tokens = Tokens { path, cache: Mutex::default(), passing: Mutex::default(), shared };
         tokens.list()?;
         Ok(tokens)
     }
@@ -189,6 +192,7 @@ impl Tokens {
             if passing.len() >= TOKENS_MAX {
                 return Err(too_many());
             }
+            self.shared.add(&made.info.name, run, expires)?;
             passing.push(made.info.clone());
             return Ok(made);
         }
@@ -224,7 +228,7 @@ impl Tokens {
             tokens.len() < before
         };
         if take(&mut self.passing.lock()) {
-            return Ok(());
+            return Ok(self.shared.remove(name)?);
         }
         self.change(|tokens| {
             if take(tokens) { Ok(()) } else { Err(TokenError::NoSuchToken(name.to_owned())) }

@@ -146,7 +146,7 @@ pub(crate) async fn list(
     on_campaigns(&state, move |campaigns| {
         let mut all = campaigns.list();
         all.retain(|one| query.run.is_none() || one.runs.iter().any(|own| own.run == query.run));
-        index.refresh_unless_full()?;
+        index.refresh()?;
         let line = |campaign: &Campaign| -> Result<ListedCampaign, ApiError> {
             let (conclusion, tone) = Overview::conclude(campaign, &index)?;
             Ok(ListedCampaign {

@@ -38,7 +38,7 @@ pub(crate) struct Changes {
     responses((status = 200, description = "the changes and the grids", body = Changes)))]
 pub(crate) async fn list(State(state): State<AppState>) -> Result<Json<Changes>, ApiError> {
     tokio::task::spawn_blocking(move || {
-        state.index.refresh_unless_full()?;
+        state.index.refresh()?;
         let history = state.index.history()?;
         let of_builds = history.changes.iter().take(CHANGES_MAX).map(|change| ListedChange {
             id: format!(

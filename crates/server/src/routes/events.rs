@@ -147,7 +147,7 @@ pub(crate) async fn of_run(
 /// The runs that are in progress now, at most this many.
 pub(crate) fn under_way(index: &Index, store: &Store, limit: usize) -> Vec<RunDir> {
     let query = RunQuery { status: vec!["running".into()], limit, ..RunQuery::default() };
-    let listed = index.refresh_unless_full().and_then(|_| index.list(&query));
+    let listed = index.refresh().and_then(|_| index.list(&query));
     let runs = listed.map(|page| page.runs).unwrap_or_default();
     let dir = |id: &str| store.run_dir(&id.parse::<RunId>().ok()?).ok();
     runs.iter().filter_map(|r| dir(&r.id)).collect()

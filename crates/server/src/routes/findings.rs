@@ -39,7 +39,7 @@ pub(crate) async fn list(
 ) -> Result<Json<FindingList>, ApiError> {
     let index = Arc::clone(&state.index);
     let found = tokio::task::spawn_blocking(move || -> Result<_, ApiError> {
-        index.refresh_unless_full()?;
+        index.refresh()?;
         let known = match given(query.run) {
             Some(run) => index.findings_of(&run.parse()?)?,
             None => index.findings()?,
@@ -103,7 +103,7 @@ pub(crate) async fn decide(
     let Decision { cluster, signature, ticket, .. } = decision;
     let (store, index) = (Arc::clone(&state.store), Arc::clone(&state.index));
     let decided = tokio::task::spawn_blocking(move || -> Result<_, ApiError> {
-        index.refresh_unless_full()?;
+        index.refresh()?;
         let mut known = index.findings()?;
         known.retain(|one| one.finding.signature == signature);
         let exact = known.iter().any(|one| one.cluster == cluster);

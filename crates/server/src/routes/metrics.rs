@@ -67,7 +67,7 @@ impl Metrics {
 pub(crate) async fn metrics(State(state): State<AppState>) -> Result<Response, ApiError> {
     let (index, campaigns) = (Arc::clone(&state.index), state.queue.campaigns().clone());
     let looked = tokio::task::spawn_blocking(move || {
-        index.refresh_unless_full()?;
+        index.refresh()?;
         let page = index.list(&RunQuery { limit: 0, ..RunQuery::default() })?;
         let running =
             index.list(&RunQuery { status: vec!["running".into()], ..RunQuery::default() })?;

@@ -8,8 +8,8 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use chrono::{SecondsFormat, Utc};
 use parking_lot::Mutex;
-use perjury_campaign::{CampaignStore, Change, disk_usage, expired, policy, prune};
-use perjury_store::{Policy, Retention, RunId};
+use perjury_campaign::{CampaignStore, Change, policy, prune};
+use perjury_store::{Policy, Retention, RunId, disk_usage};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -33,6 +33,9 @@ pub(crate) struct Round {
     gone: usize,
     /// Those runs, oldest first, at most a thousand.
     runs: Vec<String>,
+    /// Why runs could not be deleted, or what keeps the store above its size limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problem: Option<String>,
 }
 
 /// The service's retention rules, and what it deleted last.
@@ -90,14 +93,13 @@ pub(crate) async fn outlook(
 ) -> Result<Json<RetentionPreview>, ApiError> {
     let outlook = tokio::task::spawn_blocking(move || -> Result<RetentionPreview, ApiError> {
         let policy = state.keeping.policy(state.queue.campaigns());
-        let going = expired(&state.index, &policy, Utc::now())?;
-        let active = policy.rules.is_given() || policy.of_names.values().any(Retention::is_given);
+        let (going, active) = (state.index.expired(&policy, Utc::now())?.runs, policy.is_given());
         Ok(RetentionPreview {
             rules: policy.rules,
             plans: policy.of_names,
             max_bytes: policy.max_bytes,
             bytes: policy.max_bytes.map(|_| disk_usage(state.store.root())),
-            active: active || policy.max_bytes.is_some(),
+            active,
             total: going.len(),
             would_go: named(&going),
             every_s: EVERY.as_secs(),
@@ -117,19 +119,16 @@ pub(crate) async fn round(State(state): State<AppState>) -> Result<Json<Round>, 
 fn go_round(state: &AppState) -> Result<Round, ApiError> {
     let now = Utc::now();
     let campaigns = state.queue.campaigns();
-    let gone = prune(&state.index, campaigns, &state.keeping.policy(campaigns), now)?;
-    if !gone.is_empty() {
-        tracing::info!(runs = gone.len(), "retention deleted runs");
+    let mut pruned = prune(&state.index, campaigns, &state.keeping.policy(campaigns), now)?;
+    let (gone, problem) = (pruned.gone.len(), pruned.problem());
+    if gone > 0 {
+        tracing::info!(runs = gone, "retention deleted runs");
     }
-    if state.keeping.max_bytes.is_some_and(|limit| disk_usage(state.store.root()) > limit) {
-        tracing::warn!(
-            "the store is above --max-size, although it has only runs that are always kept"
-        );
-    }
+    problem.iter().for_each(|problem| tracing::warn!("retention: {problem}"));
     let at = now.to_rfc3339_opts(SecondsFormat::Millis, true);
-    let round = Round { at, gone: gone.len(), runs: named(&gone) };
+    let round = Round { at, gone, runs: named(&pruned.gone), problem };
     *state.keeping.last.lock() = Some(round.clone());
-    Ok(round)
+    pruned.failures.pop().map_or(Ok(round), |error| Err(error.into()))
 }
 
 /// Returns when a campaign has ended.
@@ -144,13 +143,24 @@ async fn end_of_campaign(state: &AppState) {
     }
 }
 
-/// A round now and then, and under a size limit also after each campaign, until the service stops.
+/// Returns when the disk is full, but not at once: the last round may have been unable to change that.
+async fn full_disk(state: &AppState) {
+    loop {
+        tokio::time::sleep(FIRST_AFTER).await;
+        if state.store.room().is_err() {
+            return;
+        }
+    }
+}
+
+/// A round now and then, on a full disk, and under a size limit also after each campaign, until the service stops.
 pub(crate) async fn keep(state: AppState, stop: CancellationToken) {
     let mut wait = FIRST_AFTER;
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
             () = tokio::time::sleep(wait) => {}
+            () = full_disk(&state) => {}
             () = end_of_campaign(&state), if state.keeping.max_bytes.is_some() => {}
         }
         wait = EVERY;

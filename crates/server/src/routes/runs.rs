@@ -7,11 +7,12 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use chrono::{DateTime, NaiveDate, SecondsFormat, Utc};
+use perjury_campaign::policy;
 use perjury_checker::Judgement;
 use perjury_run::Promise;
 use perjury_store::{
-    BuildTrend, Group, Interval, LedgerSum, Run, RunId, RunLedger, RunPage, RunQuery, RunSummary,
-    Trend, VersionTrend, may_be_deleted,
+    BuildTrend, Group, Interval, Kept, LedgerSum, Retention, Run, RunId, RunLedger, RunPage,
+    RunQuery, RunSummary, Trend, VersionTrend,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -96,7 +97,7 @@ pub(crate) async fn list(
     let mut wanted = run_query(query)?;
     let index = Arc::clone(&state.index);
     let answer = tokio::task::spawn_blocking(move || -> Result<ListAnswer, ApiError> {
-        index.refresh_unless_full()?;
+        index.refresh()?;
         if let Some(promise) = promise {
             wanted.ids = Some(perjury_campaign::runs_of_promise(&*index.history()?, promise));
         }
@@ -248,7 +249,7 @@ pub(crate) async fn trend(
     QueryParams(query): QueryParams<TrendQuery>,
 ) -> Result<Json<TrendAnswer>, ApiError> {
     let trend = tokio::task::spawn_blocking(move || {
-        state.index.refresh_unless_full()?;
+        state.index.refresh()?;
         perjury_campaign::trend(&state.index, state.queue.campaigns(), &query.name)
     });
     Ok(Json(trend.await??.into()))
@@ -416,35 +417,40 @@ fn flatten(path: &str, value: &Value, into: &mut BTreeMap<String, Value>) {
     }
 }
 
-/// Whether to delete the run even if it has a violation.
+/// Whether to delete the run even if it has a violation, or retention keeps it.
 #[derive(Debug, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct RemoveQuery {
-    /// `yes` to delete a run that has a violation or was never checked.
+    /// `yes` to delete a run that has a violation, or that retention keeps, such as one with a pin, a ticket or a share link.
     violation: Option<String>,
 }
 
-/// Deletes a run.
+/// Deletes a run. Trends, findings and its campaign still count it.
 #[utoipa::path(delete, path = "/runs/{name}/{time}", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), RemoveQuery),
-    responses((status = 204, description = "it is deleted"), (status = 409, description = "it is in progress, or has a violation and violation=yes is missing")))]
+    responses((status = 204, description = "it is deleted"), (status = 409, description = "it is in progress, or it has a violation or is kept, and violation=yes is missing")))]
 pub(crate) async fn remove(
     State(state): State<AppState>,
     InRun(run): InRun,
     QueryParams(query): QueryParams<RemoveQuery>,
 ) -> Result<StatusCode, ApiError> {
-    let (store, index) = (Arc::clone(&state.store), Arc::clone(&state.index));
     let sure = query.violation.as_deref() == Some("yes");
     let removed = tokio::task::spawn_blocking(move || -> Result<(), ApiError> {
-        let summary = store.load(run.id())?.summary;
-        if !sure && !may_be_deleted(&summary) {
-            return Err(ApiError::conflict(
-                format!("{} has a violation, or has not been checked", run.id()),
-                "Repeat the request with violation=yes to delete it anyway.",
-            ));
+        let (id, held) = (run.id(), policy(state.queue.campaigns(), Retention::default()).held);
+        let refusal = match state.index.kept(&held, Utc::now())?.get(&id.to_string()) {
+            Some(Kept::NoRun) => {
+                let hint = "Perjury deletes no directory that it does not know.";
+                return Err(ApiError::conflict(format!("{id} holds no run"), hint));
+            }
+            Some(why) => Some(format!("{id} is one of the {}, which are kept", why.runs())),
+            None if state.store.load(id)?.summary.is_without_violation() => None,
+            None => Some(format!("{id} has a violation, or has not been checked")),
+        };
+        if let Some(why) = refusal.filter(|_| !sure) {
+            let hint = "Repeat the request with violation=yes to delete it anyway.";
+            return Err(ApiError::conflict(why, hint));
         }
-        store.remove_run(run.id())?;
-        index.refresh_unless_full()?;
-        Ok(())
+        let failure = state.index.delete(std::slice::from_ref(id))?.failures.pop();
+        failure.map_or(Ok(()), |error| Err(error.into()))
     });
     removed.await??;
     Ok(StatusCode::NO_CONTENT)

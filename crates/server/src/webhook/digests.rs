@@ -44,7 +44,7 @@ struct Line {
 }
 
 impl CampaignMessage {
-    fn of(campaign: &Campaign, digest: Digest, base: &str) -> CampaignMessage {
+    pub(super) fn of(campaign: &Campaign, digest: Digest, base: &str) -> CampaignMessage {
         let url = format!("{base}/campaigns/{}", campaign.id);
         let mut lines = vec![Line {
             text: format!("Perjury: {} {}", digest.headline, digest.conclusion),

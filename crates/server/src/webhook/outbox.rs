@@ -40,12 +40,25 @@ impl Outbox {
 
     /// Adds a message. It replaces one of the same name that is still waiting.
     pub(super) fn put(&self, name: &str, message: &impl Serialize) -> Result<(), StoreError> {
-        fs::create_dir_all(&self.folder).map_err(StoreError::io("create", &self.folder))?;
+        perjury_store::create_private(&self.folder)
+            .map_err(StoreError::io("create", &self.folder))?;
         for oldest in self.waiting().iter().rev().skip(WAITING_MAX - 1) {
             tracing::warn!(message = %oldest.path.display(), "the webhook does not answer; dropping a message");
             fs::remove_file(&oldest.path).map_err(StoreError::io("delete", &oldest.path))?;
         }
         write_json(&self.folder.join(format!("{name}.json")), message)
+    }
+
+    /// Posts a message that cannot be kept on disk. Returns whether it was accepted.
+    pub(super) fn send_now(&self, message: &impl Serialize) -> bool {
+        let config = Agent::config_builder()
+            .timeout_global(Some(ANSWER_TIME_MAX))
+            .tls_config(https::trust())
+            .max_redirects(0);
+        let request = Agent::from(config.build()).post(&*self.url);
+        let request = request.header("Content-Type", "application/json");
+        let answer = serde_json::to_vec(message).ok().and_then(|body| request.send(&body).ok());
+        answer.is_some_and(|answer| answer.status().is_success())
     }
 
     /// Oldest first.

@@ -293,6 +293,7 @@ async fn retention_says_what_would_go_and_takes_it_only_when_asked() {
     assert_eq!(served.ok(&format!("/api/v1/runs/{clean}")).await["pinned"], true);
     assert_eq!(served.ok("/api/v1/retention").await["total"], 0);
     assert_eq!(ask("POST", "/api/v1/retention").await.json()["gone"], 0);
+    assert_eq!(ask("DELETE", &format!("/api/v1/runs/{clean}")).await.status, StatusCode::CONFLICT);
     assert_eq!(ask("DELETE", &pin).await.status, StatusCode::NO_CONTENT);
     assert_eq!(ask("POST", "/api/v1/retention").await.json()["runs"], json!([clean]));
     assert_eq!(names(&served.ok("/api/v1/runs").await), ["lost", "broken"]);

@@ -124,6 +124,14 @@ impl BuildHistory {
         BuildHistory { records, builds, findings, changes }
     }
 
+    /// The stored runs that show a finding, oldest first.
+    #[must_use]
+    pub fn examples(&self, key: &FindingKey) -> Vec<&RunRecord> {
+        let mut runs = self.runs_of(|name| name == key.subject);
+        runs.retain(|run| run.is_stored && run.shows(&key.signature));
+        runs
+    }
+
     /// The runs of the subjects with these names, oldest first.
     #[must_use]
     pub fn runs_of(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<&RunRecord> {

@@ -5,6 +5,7 @@ use crate::index::{Index, IndexError};
 use crate::record::RunRecord;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Differs whenever the records may differ.
 #[derive(Debug, PartialEq, Eq)]
@@ -12,6 +13,8 @@ struct Generation {
     /// SQLite counts the writes of other connections and of this one separately.
     of_others: i64,
     own: u64,
+    /// The connection in memory counts from the beginning.
+    is_in_memory: bool,
     deleted_bytes: u64,
 }
 
@@ -31,6 +34,7 @@ impl Index {
         let generation = Generation {
             of_others: db.query_row("PRAGMA data_version", [], |row| row.get(0))?,
             own: db.total_changes(),
+            is_in_memory: self.is_in_memory.load(Ordering::Relaxed),
             deleted_bytes: self.store.deleted_bytes(),
         };
         if let Some(known) = cached.as_ref().filter(|known| known.generation == generation) {

@@ -6,6 +6,8 @@
 //! A refresh is quick because it skips most runs: a folder with an unchanged modification time has the same runs, and a
 //! finished run with a report is *settled*. Only [`Index::refresh_all`] checks settled runs again, and finds files that
 //! were changed in place.
+//!
+//! When the disk is full, the index moves into memory for the rest of the process: finding runs to delete must not need space.
 
 mod findings;
 mod history;
@@ -19,6 +21,7 @@ pub use trend::{BuildTrend, Estimate, Interval, Trend, TrendPoint, VersionTrend,
 
 use crate::error::StoreError;
 use crate::id::RunId;
+use crate::owner_only::create_private;
 use crate::record::RunRecord;
 use crate::run_dir::{RunDir, entries};
 use crate::store::{Stamp, Store};
@@ -29,6 +32,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 /// A directory or file that changed this recently may change again within the resolution of its time of change.
@@ -63,6 +67,8 @@ pub struct Refreshed {
 pub struct Index {
     store: Arc<Store>,
     db: Mutex<Connection>,
+    /// Changes only while `db` is locked.
+    is_in_memory: AtomicBool,
     history: Mutex<Option<history::Cached>>,
 }
 
@@ -87,8 +93,16 @@ impl Index {
     /// # Errors
     /// [`IndexError::Store`] when the folder cannot be made, [`IndexError::Sqlite`] when the file cannot be used.
     pub fn open(store: Arc<Store>) -> Result<Index, IndexError> {
-        let db = opened(&path_of(&store)).map_err(|error| explained(&store, error))?;
-        Ok(Index { store, db: Mutex::new(db), history: Mutex::default() })
+        store.make_private();
+        let (db, is_in_memory) = match opened(&path_of(&store)).map_err(|e| explained(&store, e)) {
+            // A store without runs has nothing to list or to delete.
+            Err(error) if is_full(&error) && !entries(store.root()).is_empty() => {
+                (in_memory()?, true)
+            }
+            db => (db?, false),
+        };
+        let (db, is_in_memory) = (Mutex::new(db), AtomicBool::new(is_in_memory));
+        Ok(Index { store, db, is_in_memory, history: Mutex::default() })
     }
 
     /// The store that it indexes.
@@ -104,17 +118,6 @@ impl Index {
         self.update(false)
     }
 
-    /// Like [`Index::refresh`], but on a full disk the index stays as it is. Users need the list of runs to free some space.
-    ///
-    /// # Errors
-    /// The other errors of [`Index::refresh`].
-    pub fn refresh_unless_full(&self) -> Result<Refreshed, IndexError> {
-        match self.refresh() {
-            Err(IndexError::Store(StoreError::Full { .. })) => Ok(Refreshed { read: 0, gone: 0 }),
-            other => other,
-        }
-    }
-
     /// Checks every run directory, and rereads what changed in it.
     ///
     /// # Errors
@@ -128,6 +131,7 @@ impl Index {
     /// # Errors
     /// As [`Index::refresh`].
     pub fn reindex(&self) -> Result<Refreshed, IndexError> {
+        self.store.room()?;
         let sql = "BEGIN; DELETE FROM runs; DELETE FROM names; COMMIT;";
         self.db.lock().execute_batch(sql).map_err(|error| explained(&self.store, error.into()))?;
         self.update(true)
@@ -137,8 +141,19 @@ impl Index {
         let root = self.store.root();
         fs::read_dir(root).map_err(StoreError::io("read", root))?;
         let mut db = self.db.lock();
-        let mut changes = Changes::default();
-        let known_names = names(&db)?;
+        match self.update_in(&mut db, all) {
+            Err(error) if is_full(&error) => {
+                *db = in_memory()?;
+                self.is_in_memory.store(true, Ordering::Relaxed);
+                self.update_in(&mut db, true)
+            }
+            refreshed => refreshed,
+        }
+    }
+
+    fn update_in(&self, db: &mut Connection, all: bool) -> Result<Refreshed, IndexError> {
+        let (root, mut changes) = (self.store.root(), Changes::default());
+        let known_names = names(db)?;
         let mut on_disk = BTreeSet::new();
         for name in entries(root) {
             let path = root.join(&name);
@@ -151,17 +166,17 @@ impl Index {
             if !all && mtime.is_some() && known_names.get(&name) == mtime.as_ref() {
                 continue;
             }
-            self.scan(&db, &name, all, &mut changes)?;
+            self.scan(db, &name, all, &mut changes)?;
             changes.names.push((name, mtime.unwrap_or(0)));
         }
         for name in known_names.keys().filter(|n| !on_disk.contains(*n)) {
-            changes.gone.extend(known(&db, "name = ?1", [name])?.into_keys());
+            changes.gone.extend(known(db, "name = ?1", [name])?.into_keys());
             changes.names_gone.push(name.clone());
         }
         if !all {
-            self.unsettled(&db, &mut changes)?;
+            self.unsettled(db, &mut changes)?;
         }
-        changes.write(&mut db).map_err(|error| explained(&self.store, error))
+        changes.write(db).map_err(|error| explained(&self.store, error))
     }
 
     /// Compares the runs of one name with what the index holds of them.
@@ -381,7 +396,7 @@ fn path_of(store: &Store) -> PathBuf {
 
 fn opened(path: &Path) -> Result<Connection, IndexError> {
     if let Some(folder) = path.parent() {
-        fs::create_dir_all(folder).map_err(StoreError::io("create", folder))?;
+        create_private(folder).map_err(StoreError::io("create", folder))?;
     }
     match connect(path) {
         Ok(Some(db)) => Ok(db),
@@ -394,10 +409,25 @@ fn opened(path: &Path) -> Result<Connection, IndexError> {
     }
 }
 
+fn in_memory() -> Result<Connection, IndexError> {
+    let mut db = Connection::open_in_memory()?;
+    db.pragma_update(None, "temp_store", "memory")?;
+    schema::prepare(&mut db)?;
+    Ok(db)
+}
+
+fn is_full(error: &IndexError) -> bool {
+    matches!(error, IndexError::Store(StoreError::Full { .. }))
+}
+
 /// Why a write failed. SQLite reports a full disk as an I/O error, too, or as a file that it cannot open.
 fn explained(store: &Store, error: IndexError) -> IndexError {
     let full = Some(rusqlite::ErrorCode::DiskFull);
-    if matches!(&error, IndexError::Sqlite(error) if error.sqlite_error_code() == full) {
+    let is_over_quota = matches!(&error, IndexError::Store(StoreError::Io { source, .. })
+        if source.kind() == std::io::ErrorKind::QuotaExceeded);
+    if is_over_quota
+        || matches!(&error, IndexError::Sqlite(error) if error.sqlite_error_code() == full)
+    {
         return StoreError::Full { root: store.root().to_owned() }.into();
     }
     store.room().err().map_or(error, IndexError::from)

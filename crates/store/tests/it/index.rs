@@ -252,10 +252,9 @@ fn retention_never_takes_what_broke_a_promise_or_is_not_judged() {
     store.create_run("a", at(5)).unwrap();
     finished(&store, "a", 6, "valid", "1");
     agree(&store, &index);
-    let runs: Vec<RunSummary> = index.all().unwrap();
     let later = at(10 * 86_400);
     let gone = |rules: Retention| -> Vec<String> {
-        let gone = store.expired(&rules.into(), &runs, later);
+        let gone = index.expired(&rules.into(), later).unwrap().runs;
         gone.iter().map(|id| id.time()[13..15].to_owned()).collect()
     };
     assert_eq!(gone(Retention::default()), Vec::<String>::new());
@@ -263,7 +262,7 @@ fn retention_never_takes_what_broke_a_promise_or_is_not_judged() {
     assert_eq!(gone(Retention { days: Some(5), newest: Some(1) }), ["01", "03"]);
     assert_eq!(gone(Retention { days: Some(20), newest: None }), Vec::<String>::new());
     let rules = Retention { days: Some(5), newest: None };
-    for id in store.expired(&rules.into(), &runs, later) {
+    for id in index.expired(&rules.into(), later).unwrap().runs {
         store.remove_run(&id).unwrap();
         assert!(matches!(store.run_dir(&id), Err(StoreError::NoSuchRun { .. })));
     }
