@@ -40,6 +40,15 @@ impl Retention {
     pub fn is_given(&self) -> bool {
         self.days.is_some() || self.newest.is_some()
     }
+
+    /// The rules that keep every run that these or the others keep.
+    #[must_use]
+    pub fn and(self, other: Retention) -> Retention {
+        if !(self.is_given() && other.is_given()) {
+            return Retention::default();
+        }
+        Retention { days: self.days.max(other.days), newest: self.newest.max(other.newest) }
+    }
 }
 
 impl From<Retention> for Policy {

@@ -8,7 +8,6 @@ use bytesize::ByteSize;
 use chrono::Utc;
 use perjury_campaign::{CampaignStore, Pruned, policy};
 use perjury_store::{Expired, Index, Policy, Retention};
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -63,9 +62,10 @@ pub(crate) fn prune(args: &Prune) -> Result<ExitCode> {
     let index = open(&args.store)?;
     let campaigns = CampaignStore::open(Arc::clone(index.store()))?;
     let asked = Retention { days: args.keep_days, newest: args.keep_newest };
-    // A manual prune applies to all names; the rules in plans are for the service.
     let max_bytes = args.max_size.map(|size| size.as_u64());
-    let policy = Policy { of_names: BTreeMap::new(), max_bytes, ..policy(&campaigns, asked) };
+    let mut policy = Policy { max_bytes, ..policy(&campaigns, asked) };
+    // Here the rules of a plan only keep runs: the user has not asked for what they would delete.
+    policy.of_names.values_mut().for_each(|own| *own = own.and(asked));
     let (pruned, what) = if args.dry_run {
         let Expired { runs, excess } = index.expired(&policy, Utc::now())?;
         (Pruned { gone: runs, failures: Vec::new(), excess }, "would go")

@@ -166,6 +166,20 @@ fn a_ticket_keeps_its_run_however_the_run_was_named() {
 }
 
 #[test]
+fn prune_keeps_what_a_plan_keeps() {
+    let dir = tempfile::tempdir().unwrap();
+    let text = r#"
+        for n in 1 2 3; do
+            perjury check "$LOST" --config acks=1 --keep a --store s >/dev/null || test $? = 2
+        done
+        printf 'name = "a"\n[keep]\nnewest = 2\n' > plan.toml
+        perjury campaign run plan.toml --detach --store s >/dev/null
+        perjury prune --store s --max-size 1GB; perjury prune --store s --keep-newest 0
+    "#;
+    assert_eq!(does(dir.path(), text).lines().count(), 1);
+}
+
+#[test]
 fn a_link_that_only_the_server_knows_keeps_its_run() {
     let dir = tempfile::tempdir().unwrap();
     let ids = does(dir.path(), "runs 7; cd s; ls -d a/2*");
