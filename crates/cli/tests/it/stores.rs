@@ -2,7 +2,6 @@
 
 use crate::support::service::Service;
 use crate::support::{self, binary, ended, perjury, stderr, stdout};
-use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
