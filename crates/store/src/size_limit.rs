@@ -14,6 +14,8 @@ const SPARE_ONE_IN: u64 = 20;
 const BLOCK_BYTES: u64 = 512;
 /// How many of the things that take the space a message names.
 const NAMED_MAX: usize = 4;
+/// Anything smaller would read as 0.0 MB.
+const NAMED_BYTES_MIN: u64 = 50_000;
 
 /// Counts each file and folder once. The runs of an audit share their logs as hard links.
 #[derive(Default)]
@@ -55,7 +57,8 @@ pub struct Excess {
 impl std::fmt::Display for Excess {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let size = |bytes: u64| format!("{:.1} MB", bytes as f64 / 1e6);
-        let named = self.parts.iter().take(NAMED_MAX).filter(|(bytes, _)| *bytes > 0);
+        let named =
+            self.parts.iter().take(NAMED_MAX).filter(|(bytes, _)| *bytes >= NAMED_BYTES_MIN);
         let named = Vec::from_iter(named.map(|(bytes, what)| format!("{what} ({})", size(*bytes))));
         write!(
             f,

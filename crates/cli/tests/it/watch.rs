@@ -48,6 +48,20 @@ fn a_failed_command_is_no_success_although_every_record_is_there() {
 }
 
 #[test]
+fn a_canary_deletes_old_runs_but_counts_them_and_keeps_one_with_a_ticket() {
+    let (output, _, brokers) = operate(
+        r#"
+        canary --run-length 1s; cd $BROKERS/store; first=$(readlink latest)
+        echo https://bugs.example/1 > $first/tickets.txt
+        soon 'grep -qs id .campaigns/gone/watch.jsonl'; kill -TERM $pid; wait $pid
+        test -s $first/history.jsonl && echo "the first is kept" >&2
+        "#,
+    );
+    assert!(stderr(&output).contains("the first is kept"), "{}", stderr(&output));
+    assert!(brokers.dir.path().join("store/.campaigns/gone/watch.jsonl").is_file());
+}
+
+#[test]
 fn a_canary_survives_its_own_kill_and_counts_a_loss_while_it_runs() {
     let (output, report, brokers) = operate(
         r#"
