@@ -171,8 +171,8 @@ impl AppState {
         self
     }
 
-    /// Periodically deletes the runs that these rules do not keep. Runs with violations, pinned runs, unfinished or unchecked runs
-    /// and runs of active campaigns are never deleted by these rules. Beyond `max_bytes`, all but the best examples of each finding may be.
+    /// Periodically deletes the runs that these rules do not keep. Runs with violations are deleted only beyond `max_bytes`, and
+    /// [kept](Index::kept) runs never.
     #[must_use]
     pub fn with_retention(mut self, rules: Retention, max_bytes: Option<u64>) -> AppState {
         self.keeping = Arc::new(RetentionState::new(rules, max_bytes));
@@ -415,6 +415,8 @@ impl Server {
         }
         if let Some(receiver) = self.of_campaigns {
             let (state, base) = (state.clone(), self.public_url);
+            let page = Arc::clone(&base);
+            chores.spawn(webhook::full_disk::watch(state.clone(), receiver.clone(), page));
             chores
                 .spawn(receiver.serve(move |outbox| webhook::digests::watch(state, outbox, base)));
         }

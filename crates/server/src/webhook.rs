@@ -3,6 +3,7 @@
 
 mod delivery;
 pub(crate) mod digests;
+pub(crate) mod full_disk;
 mod outbox;
 
 pub(crate) use delivery::Receiver;

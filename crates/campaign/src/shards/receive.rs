@@ -317,7 +317,7 @@ impl Uploads {
     }
 
     fn lock(&self) -> Result<File, StoreError> {
-        let locked = fs::create_dir_all(self.folder())
+        let locked = perjury_store::create_private(&self.folder())
             .and_then(|()| File::create(self.folder().join(".lock")));
         locked
             .and_then(|file| file.lock().map(|()| file))

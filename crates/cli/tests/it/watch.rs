@@ -26,8 +26,8 @@ fn operate(script: &str) -> (Output, Value, Brokers) {
 
 #[test]
 fn a_failed_command_is_no_success_although_every_record_is_there() {
-    let (output, report, _) = operate(
-        "perjury watch -b $BOOTSTRAP -o json -- sh -c 'echo to $KAFKA_BOOTSTRAP_SERVERS; exit 3'",
+    let (output, report, brokers) = operate(
+        "perjury watch -b $BOOTSTRAP --store $BROKERS/store -o json -- sh -c 'echo to $KAFKA_BOOTSTRAP_SERVERS; exit 3'",
     );
     assert_eq!(
         (output.status.code(), report["verdict"].as_str()),
@@ -37,6 +37,28 @@ fn a_failed_command_is_no_success_although_every_record_is_there() {
     );
     assert_eq!(report["notes"][0], "The command failed (exit status: 3).");
     assert!(stderr(&output).contains("to 127.0.0.1:"));
+    let store = brokers.dir.path().join("store");
+    let prune =
+        || stdout(&perjury(&["prune", "--keep-newest=0", "--store", store.to_str().unwrap()]));
+    assert_eq!(prune(), "", "a failed watch is kept");
+    let path = store.join("latest/report.json");
+    let passed = std::fs::read_to_string(&path).unwrap().replace("The command failed", "It passed");
+    std::fs::write(path, passed).unwrap();
+    assert!(prune().contains("is gone"));
+}
+
+#[test]
+fn a_canary_deletes_old_runs_but_counts_them_and_keeps_one_with_a_ticket() {
+    let (output, _, brokers) = operate(
+        r#"
+        canary --run-length 1s; cd $BROKERS/store; first=$(readlink latest)
+        echo https://bugs.example/1 > $first/tickets.txt
+        soon 'grep -qs id .campaigns/gone/watch.jsonl'; kill -TERM $pid; wait $pid
+        test -s $first/history.jsonl && echo "the first is kept" >&2
+        "#,
+    );
+    assert!(stderr(&output).contains("the first is kept"), "{}", stderr(&output));
+    assert!(brokers.dir.path().join("store/.campaigns/gone/watch.jsonl").is_file());
 }
 
 #[test]

@@ -149,7 +149,7 @@ pub(crate) async fn list(
     on_campaigns(&state, move |campaigns| {
         let mut all = campaigns.list();
         all.retain(|one| query.run.is_none() || one.runs.iter().any(|own| own.run == query.run));
-        index.refresh_unless_full()?;
+        index.refresh()?;
         let line = |campaign: &mut Campaign| -> Result<ListedCampaign, ApiError> {
             filter_campaign(campaign, campaigns.store());
             let (mut conclusion, tone) = Overview::conclude(campaign, &index)?;

@@ -68,6 +68,13 @@ impl Receiver {
         })
     }
 
+    /// Posts a message that cannot be kept on disk. Returns whether it was accepted.
+    pub(super) fn send_now(&self, message: &impl serde::Serialize) -> bool {
+        let request = self.agent.post(&*self.url).header("Content-Type", "application/json");
+        let answer = serde_json::to_vec(message).ok().and_then(|body| request.send(&body).ok());
+        answer.is_some_and(|answer| answer.status().is_success())
+    }
+
     /// Writes messages with `watch` and delivers them, for ever. Of several servers on one store, one does so until it ends.
     pub(crate) async fn serve<F: Future<Output = ()>>(self, watch: impl FnOnce(Outbox) -> F) {
         let (receiver, mut told) = (self.outbox.topic.option(), None);

@@ -82,7 +82,7 @@ impl Outbox {
 
     /// The lock of the one server that writes and sends these messages; `None` while another holds it.
     pub(super) fn lock(&self) -> std::io::Result<Option<File>> {
-        fs::create_dir_all(&self.folder)?;
+        perjury_store::create_private(&self.folder)?;
         let file = File::create(self.folder.join("lock"))?;
         match file.try_lock() {
             Ok(()) => Ok(Some(file)),
@@ -93,7 +93,7 @@ impl Outbox {
 
     /// Adds a message. It replaces one of the same name that is still waiting.
     pub(super) fn put(&self, name: &str, message: &impl Serialize) -> Result<(), StoreError> {
-        fs::create_dir_all(&self.folder).map_err(StoreError::io("create", &self.folder))?;
+        perjury_store::create_private(&self.folder).map_err(StoreError::io("create", &self.folder))?;
         write_json(&self.folder.join(format!("{name}.json")), message)?;
         let waiting = self.waiting();
         let mut oldest = waiting.iter().rev().skip(WAITING_MAX);
@@ -109,7 +109,7 @@ impl Outbox {
     pub(super) fn give_up(&self, message: &Waiting, why: &str) -> Result<(), StoreError> {
         let failed = self.folder.join(FAILED);
         let kept = failed.join(message.path.file_name().unwrap_or_default());
-        let moved = fs::create_dir_all(&failed).and_then(|()| fs::rename(&message.path, &kept));
+        let moved = perjury_store::create_private(&failed).and_then(|()| fs::rename(&message.path, &kept));
         moved.map_err(StoreError::io("move", &message.path))?;
         tracing::error!(receiver = self.topic.option(), why, kept = %kept.display(), "giving up on a message");
         Ok(())
