@@ -12,8 +12,6 @@ use std::io;
 pub struct OnDisk {
     /// No byte from this position on has ever been written to the disk.
     pub end: u64,
-    /// Whether the file's length was set in advance, so that a power loss would leave zeros and not a shorter file.
-    pub is_preallocated: bool,
 }
 
 impl OnDisk {
@@ -67,17 +65,15 @@ mod linux {
 
     pub(super) fn on_disk(file: &File) -> io::Result<OnDisk> {
         let length = file.metadata()?.len();
-        let (mut found, mut position) = (OnDisk { end: 0, is_preallocated: true }, 0);
+        let (mut found, mut position) = (OnDisk::default(), 0);
         while position < length {
             let extents = extents(file, position, length - position)?;
             let Some(last) = extents.last() else { break };
             position = (last.logical + last.length).max(position + 1);
             for extent in extents {
-                let end = (extent.logical + extent.length).min(length);
                 if extent.flags & (FIEMAP_EXTENT_DELALLOC | FIEMAP_EXTENT_UNWRITTEN) == 0 {
-                    found.end = end;
+                    found.end = (extent.logical + extent.length).min(length);
                 }
-                found.is_preallocated = end < length || extent.flags & FIEMAP_EXTENT_UNWRITTEN != 0;
             }
         }
         Ok(found)

@@ -2,6 +2,9 @@
 //!
 //! The file system is asked, so this holds for a broker in any language. It sees whole blocks, and neither overwritten blocks nor
 //! directory entries. All of those count as synced, so a broker never loses a byte that it has synced.
+//!
+//! Nor does it tell whether a file's length was synced: a file that was sized and then filled looks like one that was appended to. So
+//! every file keeps its length, and its lost blocks read as zeros. A real power loss can leave both kinds of file like that.
 
 use super::files::{Damage, copy_path};
 use perjury_platform::OnDisk;
@@ -62,17 +65,19 @@ pub(crate) struct PowerLoss {
     pub(crate) damaged: Vec<Damage>,
 }
 
-/// Cuts the unsynced end off each file under `data`, but not much more than `percent` of the file. The originals are copied first.
+/// Zeroes the unsynced end of each file under `data`, but not much more than `percent` of the file. The originals are copied first.
 pub(crate) fn lose_unsynced(data: &Path, percent: u8, originals: &Path) -> io::Result<PowerLoss> {
     let mut loss = PowerLoss::default();
     for path in files_with_data(data)? {
         loss.files += 1;
         let file = File::open(&path)?;
         let (length, on_disk) = (file.metadata()?.len(), OnDisk::of(&file)?);
-        let used = if on_disk.is_preallocated { end_of_data(&file, on_disk.end)? } else { length };
+        let used = end_of_data(&file, on_disk.end)?;
         if used <= on_disk.end {
             continue;
         }
+        // The data itself may end in zeros.
+        let used = used.next_multiple_of(BLOCK_BYTES).min(length);
         let spared = used * u64::from(100 - percent.min(100)) / 100;
         let kept = on_disk.end.max(spared / BLOCK_BYTES * BLOCK_BYTES);
         if percent > 0 {
@@ -80,9 +85,7 @@ pub(crate) fn lose_unsynced(data: &Path, percent: u8, originals: &Path) -> io::R
             io::copy(&mut (&file).take(used), &mut copy)?;
             let writable = File::options().write(true).open(&path)?;
             writable.set_len(kept)?;
-            if on_disk.is_preallocated {
-                writable.set_len(length)?;
-            }
+            writable.set_len(length)?;
             let file = path.strip_prefix(data).unwrap_or(&path).to_owned();
             loss.damaged.push(Damage { file, before: used, after: Some(kept), flipped: 0 });
         }
@@ -114,7 +117,7 @@ fn files_with_data(data: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Where the data that follows `start` ends in a preallocated file: before the first chunk of zeros.
+/// Where the data that follows `start` ends: before the first chunk of zeros, since a preallocated file may be huge.
 fn end_of_data(file: &File, start: u64) -> io::Result<u64> {
     let (mut end, mut chunk) = (start, vec![0; CHUNK_BYTES]);
     loop {
@@ -177,9 +180,9 @@ mod tests {
         let loss = node.lose_power(100);
         assert_eq!((loss.files, loss.damaged.len()), (3, 2));
         assert_eq!(node.read("data/t-0/synced.log"), vec![1; 9 * BLOCK + 7]);
-        let partly = [vec![1; 2 * BLOCK + 7], vec![2; BLOCK - 7]].concat();
+        let partly = [vec![1; 2 * BLOCK + 7], vec![2; BLOCK - 7], vec![0; 4 * BLOCK + 7]].concat();
         assert_eq!(node.read("data/t-0/partly.wal"), partly);
-        assert_eq!(node.read("data/never").len(), 0);
+        assert_eq!(node.read("data/never"), [0; 100]);
         assert_eq!(node.read("originals/t-0/partly.wal").len(), 7 * BLOCK + 7);
     }
 
@@ -189,7 +192,7 @@ mod tests {
         node.write("data/t-0/a.log", 0, 0, 10 * BLOCK);
         assert_eq!(node.lose_power(40).damaged[0].after, Some(6 * BLOCK_BYTES));
         assert_eq!(node.lose_power(100).damaged, []);
-        assert_eq!(node.read("data/t-0/a.log").len(), 6 * BLOCK);
+        assert_eq!(node.read("data/t-0/a.log"), [vec![2; 6 * BLOCK], vec![0; 4 * BLOCK]].concat());
     }
 
     #[test]
@@ -198,6 +201,16 @@ mod tests {
         node.write("data/t-0/a.log", 100 * BLOCK_BYTES, 3 * BLOCK, 2 * BLOCK);
         assert_eq!(node.lose_power(100).damaged[0].before, 5 * BLOCK_BYTES);
         assert_eq!(node.read("data/t-0/a.log"), [vec![1; 3 * BLOCK], vec![0; 97 * BLOCK]].concat());
+    }
+
+    #[test]
+    fn a_synced_length_is_kept_when_the_file_was_filled_to_its_end() {
+        for length in [16 * BLOCK, 16 * BLOCK + 7] {
+            let node = Node::new();
+            node.write("data/t-0/a.log", length as u64, 0, length);
+            assert_eq!(node.lose_power(100).damaged.len(), 1);
+            assert_eq!(node.read("data/t-0/a.log"), vec![0; length]);
+        }
     }
 
     #[test]

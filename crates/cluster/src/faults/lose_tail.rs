@@ -1,4 +1,4 @@
-//! The fault `lose-tail`. The lengths of the files before and after witness it.
+//! The fault `lose-tail`. How much data the files hold before and after witnesses it.
 
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;

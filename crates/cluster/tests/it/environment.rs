@@ -258,9 +258,10 @@ async fn a_killed_node_s_files_lose_their_tail_or_a_bit_and_the_original_is_kept
     std::fs::create_dir_all(&partition).unwrap();
     std::fs::write(&log, [7; 10 * 4096]).unwrap();
     injected_and_healed(&rig, &FaultKind::LoseTail.into(), &ALL[..1]).await;
-    assert_eq!(std::fs::metadata(&log).unwrap().len(), 6 * 4096);
+    let spared = [vec![7; 6 * 4096], vec![0; 4 * 4096]].concat();
+    assert_eq!(std::fs::read(&log).unwrap(), spared);
     injected_and_healed(&rig, &FaultKind::BitFlip.into(), &ALL[..1]).await;
-    assert_ne!(std::fs::read(&log).unwrap(), [7; 6 * 4096]);
+    assert_ne!(std::fs::read(&log).unwrap(), spared);
     // Without a file there is nothing to lose, and nothing is witnessed.
     let outcome = rig.cluster.apply(&FaultKind::LoseTail.into(), &ALL[1..2]).await.remove(0).1;
     assert!(!outcome.unwrap().witnessed);
