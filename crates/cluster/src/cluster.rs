@@ -426,7 +426,7 @@ impl Cluster {
                 let state = witness.after.and_then(|after| after.stat()).map(|stat| stat.state);
                 witness.state_after = state.filter(|_| ended.is_none());
                 witness.after_ns = Some(at_ns);
-                if self.driver.local_nodes().is_some() {
+                if self.driver.local_nodes().is_some() || witness.was_killed {
                     return witness.judge();
                 }
                 // Of a node that runs elsewhere, the answer is all that can be seen.

@@ -2,9 +2,9 @@
 
 use crate::clock::Clock;
 use crate::events::Observation;
-use crate::identity::ProcessIdentity;
+use crate::identity::{ProcessIdentity, group_members};
 use crate::logs::{LogCapture, LogStream};
-use crate::signal::{self, ProcessSignal};
+use crate::signal::{self, Delivery, ProcessSignal};
 use parking_lot::Mutex;
 use perjury_history::note::Exit;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +14,8 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::process::Stdio;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::process::{Child, ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::sync::watch;
@@ -22,6 +24,9 @@ use tokio::task::JoinSet;
 /// How long the rest of an ended process's output is waited for. Only a process that left its group
 /// can hold the pipes longer.
 const DRAIN: Duration = Duration::from_millis(200);
+
+/// How often the group of an ended process is searched for members.
+const GROUP_POLL: Duration = Duration::from_millis(10);
 
 /// Held while a child is made, and while ports are tried out. Between fork and exec a child has a copy
 /// of every descriptor of this process, so a port that was bound here at that moment stays taken until
@@ -130,10 +135,19 @@ impl Spawned {
         }
         let (sender, exit) = watch::channel(None);
         let (identity, mut child, capture) = (self.identity, self.child, capture.clone());
+        let is_stopping = Arc::<AtomicBool>::default();
+        let spares_group = Arc::clone(&is_stopping);
         tokio::spawn(async move {
             let status = child.wait().await;
+            // SIGTERM ends a shell at once, while the server that it started is still shutting down.
+            while spares_group.load(Ordering::SeqCst) && !group_members(identity.pid).is_empty() {
+                tokio::time::sleep(GROUP_POLL).await;
+            }
             let at_ns = clock.now_ns();
-            signal::kill_group_remnants(identity);
+            // A killed process may still write to its files until it is gone.
+            while signal::kill_group_remnants(identity) {
+                tokio::time::sleep(GROUP_POLL).await;
+            }
             let drained = async { while pumps.join_next().await.is_some() {} };
             let _ = tokio::time::timeout(DRAIN, drained).await;
             let info = match status {
@@ -151,7 +165,7 @@ impl Spawned {
                 capture.announce(Observation::NodeDown { process, exit });
             });
         });
-        ManagedProcess { identity, exit, _stdin: self.stdin }
+        ManagedProcess { identity, exit, is_stopping, _stdin: self.stdin }
     }
 }
 
@@ -161,10 +175,29 @@ impl Spawned {
 pub struct ManagedProcess {
     identity: ProcessIdentity,
     exit: watch::Receiver<Option<Exit>>,
+    /// While this is set, the rest of its group may outlive it, and it counts as running until that has ended too.
+    is_stopping: Arc<AtomicBool>,
     _stdin: Option<ChildStdin>,
 }
 
 impl ManagedProcess {
+    /// Sends SIGTERM to its group, all of which may then take its time.
+    pub(crate) fn terminate(&self) -> std::io::Result<()> {
+        self.is_stopping.store(true, Ordering::SeqCst);
+        signal::send(self.identity, ProcessSignal::Terminate)?;
+        // A stopped process acts on SIGTERM only once it resumes.
+        signal::send(self.identity, ProcessSignal::Continue).map(drop)
+    }
+
+    /// Sends SIGKILL to its group, also if only the rest of that is left.
+    pub(crate) fn kill(&self) -> std::io::Result<()> {
+        self.is_stopping.store(false, Ordering::SeqCst);
+        if signal::send(self.identity, ProcessSignal::Kill)? == Delivery::Gone {
+            signal::kill_group_remnants(self.identity);
+        }
+        Ok(())
+    }
+
     /// Which process this is.
     #[must_use]
     pub fn identity(&self) -> ProcessIdentity {
@@ -192,7 +225,7 @@ impl ManagedProcess {
 impl Drop for ManagedProcess {
     fn drop(&mut self) {
         if self.exit().is_none()
-            && let Err(error) = signal::send(self.identity, ProcessSignal::Kill)
+            && let Err(error) = self.kill()
         {
             tracing::error!(%error, "a process may be left over");
         }

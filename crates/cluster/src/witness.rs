@@ -80,6 +80,9 @@ pub struct FaultWitness {
     pub gone_ns: Option<u64>,
     /// How that process ended.
     pub exit: Option<Exit>,
+    /// Whether a clean stop took too long, so that SIGKILL followed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_killed: bool,
     /// The node's process afterwards: a new one after a start, the same one after pause and resume.
     pub after: Option<ProcessIdentity>,
     /// Its state letter afterwards; `T` only if every thread was stopped.
@@ -121,6 +124,7 @@ impl FaultWitness {
             state_before: None,
             gone_ns: None,
             exit: None,
+            was_killed: false,
             after: None,
             state_after: None,
             after_ns: None,
@@ -136,6 +140,9 @@ impl FaultWitness {
     #[must_use]
     pub fn judge(mut self) -> Self {
         let verdict = match self.fault {
+            _ if self.was_killed => {
+                Err("the stop became a kill, since the broker did not exit in time".to_owned())
+            }
             FaultKind::Kill | FaultKind::Stop => self.judge_end(),
             FaultKind::Pause => self.judge_pause(),
             FaultKind::Resume => self.judge_resume(),

@@ -86,10 +86,16 @@ impl<'e> Sequence<'e> {
         );
         recorder.record(invocation.clone())?;
         self.steps.push(step.clone());
+        let stops_killed = &self.explorer.shared.progress.stops_killed;
+        let killed_before = stops_killed.load(Relaxed);
         if matches!(step.op, Op::Restart(_)) {
             self.turn = self.explorer.restarts.await_next(self.turn.take()).await;
         }
-        let answer = self.last_answer(&step, is_known).await;
+        let mut answer = self.last_answer(&step, is_known).await;
+        // The model would expect what only a clean stop promises.
+        if stops_killed.load(Relaxed) != killed_before {
+            answer.failure = Some(Failure::NotSent("the stop became a kill".into()));
+        }
         let kind = match (&answer.failure, &answer.error) {
             (Some(_), _) => Kind::Info,
             (None, Some(_)) => Kind::Fail,

@@ -25,6 +25,8 @@ pub struct Progress {
     pub polled: AtomicU64,
     /// Faults that were injected.
     pub faults: AtomicU64,
+    /// Clean stops that became kills.
+    pub stops_killed: AtomicU64,
     /// New epochs that idempotent producers began.
     pub epochs_raised: AtomicU64,
     /// By partition, in tables of 1, 2, 4, … of them that are made when needed, so that nobody needs a lock.

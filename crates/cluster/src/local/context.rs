@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 
 /// How long a metadata request to one node takes at most.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(400);
-/// How long a SIGTERM is given before SIGKILL follows.
-const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a SIGTERM is given before SIGKILL follows: the default of Kubernetes.
+const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What a driver needs to know of the run that it serves.
 #[derive(Clone)]

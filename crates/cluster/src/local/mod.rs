@@ -30,6 +30,10 @@ use perjury_history::note::Exit;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// How long nodes get to stop at the end of a run. Nothing is judged by then, and the last brokers may wait for a quorum that is gone.
+const LAST_STOP: Duration = Duration::from_secs(5);
 
 /// What outlives a crash of this process: the journal on disk and the guard.
 #[derive(Debug)]
@@ -229,7 +233,7 @@ impl LocalProcesses {
         let stops = self.slots.iter().map(|(node, slot)| async move {
             let _turn = slot.turn.lock().await;
             let mut witness = FaultWitness::new(FaultKind::Stop, *node, self.now_ns());
-            match self.end(slot, &mut witness).await {
+            match self.end(slot, &mut witness, self.context.stop_timeout.min(LAST_STOP)).await {
                 Ok(()) | Err(DriverError::NotRunning(_)) => {}
                 Err(error) => tracing::error!(%node, %error, "a node cannot be stopped"),
             }

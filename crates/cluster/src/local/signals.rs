@@ -51,7 +51,7 @@ impl LocalProcesses {
                 self.launch(slot, spec, &mut witness).await?;
             }
             FaultKind::Restart => {
-                self.end(slot, &mut witness).await?;
+                self.end(slot, &mut witness, self.context.stop_timeout).await?;
                 let before = witness.before;
                 self.launch(slot, spec, &mut witness).await?;
                 witness.before = before;
@@ -59,7 +59,7 @@ impl LocalProcesses {
                 witness.port = None;
             }
             FaultKind::Stop | FaultKind::Kill => {
-                self.end(slot, &mut witness).await?;
+                self.end(slot, &mut witness, self.context.stop_timeout).await?;
                 self.ask_peers(&mut witness).await;
             }
             FaultKind::Pause => {
@@ -76,12 +76,13 @@ impl LocalProcesses {
         Ok(witness.judge())
     }
 
-    /// Ends the process by SIGKILL if that is the fault, else by SIGTERM, followed by SIGKILL if need be, and
-    /// watches it vanish.
+    /// Ends the process by SIGKILL if that is the fault, else by SIGTERM, followed by SIGKILL if any of its group
+    /// is left after `patience`, and watches it vanish.
     pub(super) async fn end(
         &self,
         slot: &Slot,
         witness: &mut FaultWitness,
+        patience: Duration,
     ) -> Result<(), DriverError> {
         let node = witness.node;
         let process = slot.running().ok_or(DriverError::NotRunning(node))?;
@@ -90,14 +91,12 @@ impl LocalProcesses {
         witness.state_before = identity.stat().map(|stat| stat.state);
         witness.signal_ns = Some(self.now_ns());
         if witness.fault == FaultKind::Kill {
-            signal::send(identity, ProcessSignal::Kill)?;
+            process.kill()?;
         } else {
-            signal::send(identity, ProcessSignal::Terminate)?;
-            // A stopped process acts on SIGTERM only once it resumes.
-            signal::send(identity, ProcessSignal::Continue)?;
-            if !becomes(self.context.stop_timeout, || !identity.is_alive()).await {
-                tracing::warn!(%node, process = %identity, "SIGTERM was not enough, SIGKILL follows");
-                signal::send(identity, ProcessSignal::Kill)?;
+            process.terminate()?;
+            if process.wait(patience).await.is_none() {
+                witness.was_killed = true;
+                process.kill()?;
             }
         }
         if becomes(EFFECT_TIMEOUT, || !identity.is_alive()).await {

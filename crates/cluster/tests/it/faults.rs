@@ -3,8 +3,9 @@
 use crate::support::{LONG, Rig, eventually};
 use perjury_cluster::probe::{KafkaProbe, MetadataProbe, NewTopic, ProbeError};
 use perjury_cluster::{
-    Cluster, ClusterMetadata, ClusterOptions, Driver, DriverError, FaultKind, FaultWitness, NodeId,
-    Observation, PortState, Target, TopicError, undo,
+    Cluster, ClusterMetadata, ClusterOptions, Driver, DriverError, FaultKind, FaultWitness,
+    LocalProcesses, NodeId, Observation, PortState, ProcessIdentity, ProcessSpec, RunContext,
+    Target, TopicError, undo,
 };
 use perjury_history::note::LeaderChange;
 use std::collections::BTreeMap;
@@ -108,7 +109,7 @@ async fn a_restart_gives_a_new_process_on_the_same_port() {
 async fn a_node_that_ignores_sigterm_is_killed_and_all_can_be_hit_at_once() {
     let rig = formed(&["--ignore-term"]).await;
     let stopped = inject(&rig, FaultKind::Stop, 1).await;
-    assert!(stopped.witnessed, "{}", stopped.why);
+    assert!(!stopped.witnessed && stopped.why.contains("became a kill"), "{}", stopped.why);
     assert_eq!(stopped.exit.unwrap().signal, Some(9));
     inject(&rig, FaultKind::Start, 1).await;
     let all = rig.cluster.resolve(Target::All, ("t", 0), 0).unwrap();
@@ -118,6 +119,47 @@ async fn a_node_that_ignores_sigterm_is_killed_and_all_can_be_hit_at_once() {
         assert!(witness.unwrap().witnessed, "{node}");
     }
     rig.cluster.shutdown().await;
+}
+
+/// A node whose shell ends on SIGTERM, and whose server handles the signal with `on_term`. The server's pid is in the file `server`.
+async fn behind_a_shell(on_term: &str, patience: Duration) -> (tempfile::TempDir, LocalProcesses) {
+    let dir = tempfile::tempdir().unwrap();
+    let mut context = RunContext::new(dir.path().join("run"), std::time::Instant::now());
+    context.stop_timeout = patience;
+    let server = format!(
+        "trap '{on_term}' TERM; echo $$ >pid; mv pid server; for _ in $(seq 900); do sleep 0.1; done"
+    );
+    std::fs::write(dir.path().join("server.sh"), server).unwrap();
+    let spec = ProcessSpec {
+        program: "sh".into(),
+        args: vec!["-c".into(), "sh server.sh; true".into()],
+        env: BTreeMap::new(),
+        current_dir: Some(dir.path().to_owned()),
+    };
+    let nodes = LocalProcesses::new(context, [NodeId(1)]);
+    nodes.arm().await.unwrap();
+    nodes.control(FaultKind::Start, NodeId(1), Some(&spec)).await.unwrap();
+    eventually("the server runs", || dir.path().join("server").exists()).await;
+    (dir, nodes)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_waits_for_the_server_behind_a_shell() {
+    let (dir, nodes) = behind_a_shell("sleep 0.5; touch flushed; exit", LONG).await;
+    let stopped = nodes.control(FaultKind::Stop, NodeId(1), None).await.unwrap();
+    assert!(stopped.witnessed && dir.path().join("flushed").exists(), "{}", stopped.why);
+    nodes.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_that_has_to_kill_the_server_behind_a_shell_says_so() {
+    let (dir, nodes) = behind_a_shell("", Duration::from_millis(200)).await;
+    let pid = std::fs::read_to_string(dir.path().join("server")).unwrap();
+    let server = ProcessIdentity::of(pid.trim().parse().unwrap()).unwrap();
+    let stopped = nodes.control(FaultKind::Stop, NodeId(1), None).await.unwrap();
+    assert!(!stopped.witnessed && stopped.why.contains("became a kill"), "{}", stopped.why);
+    assert!(!server.is_alive());
+    nodes.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

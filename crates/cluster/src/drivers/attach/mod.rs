@@ -408,6 +408,9 @@ impl Driver for ExternalDriver {
         }
         witness.signal_ns = Some(self.now());
         self.inject(fault, self.node(node)?).await?;
+        if let (FaultKind::Stop | FaultKind::Restart, Some(all)) = (fault, &self.containers) {
+            witness.was_killed = before && all.was_killed(node).await;
+        }
         let ended = || {
             self.context
                 .events
@@ -428,7 +431,7 @@ impl Driver for ExternalDriver {
         }
         let (at_ns, answered) = (self.now(), Some(answers));
         witness.port = Some(PortObservation { address, at_ns, state, answered });
-        Ok(witness)
+        Ok(if witness.was_killed { witness.judge() } else { witness })
     }
 
     /// Cuts a node off, and polls until it no longer responds or the others have dropped it.

@@ -156,6 +156,14 @@ impl Containers {
         self.engine.api.inspect_container(&it.id, None).await.map_err(|error| said(&error))
     }
 
+    /// Whether SIGKILL has ended a node's container. The engine reports such a stop as a success.
+    pub(super) async fn was_killed(&self, node: NodeId) -> bool {
+        const BY_SIGKILL: i64 = 128 + 9;
+        let Some(it) = self.of_nodes.get(&node) else { return false };
+        let state = self.inspect(it).await.ok().and_then(|all| all.state);
+        state.is_some_and(|state| state.exit_code == Some(BY_SIGKILL))
+    }
+
     /// Does this to a node's container.
     pub(super) async fn act(&self, node: NodeId, action: Action) -> Result<(), String> {
         let it = self.of_nodes.get(&node).ok_or_else(|| format!("node {node} has no container"))?;
