@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt;
@@ -58,6 +59,9 @@ const SUPPORTED: [(ApiKey, i16, i16); 35] = [
     (ApiKey::DescribeTransactions, 0, 0),
     (ApiKey::DescribeProducers, 0, 0),
 ];
+
+/// How long a request waits for a node that has just started to catch up on the metadata. Without a quorum it cannot.
+const CATCH_UP: Duration = Duration::from_secs(2);
 
 /// How to answer one request.
 #[derive(Debug, Clone, Copy)]
@@ -140,6 +144,11 @@ pub(super) async fn dispatch(
         return Ok((*key == ApiKey::ApiVersions).then(|| std::future::ready(reply).boxed()));
     }
     let (api, quirks) = (*key, &context.plane.config.quirks);
+    if api != ApiKey::ApiVersions
+        && tokio::time::timeout(CATCH_UP, context.plane.caught_up()).await.is_err()
+    {
+        return Ok(None);
+    }
     // Followers get correct responses.
     if quirks.is_empty()
         || header

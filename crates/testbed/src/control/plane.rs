@@ -149,6 +149,19 @@ impl ControlPlane {
         Arc::clone(&self.images.borrow())
     }
 
+    /// Waits until the image has this incarnation's registration, and so everything that was committed before the node started. Its own
+    /// journal does not tell how much that is: it may have lost the last commit index, or never have heard of it.
+    pub(crate) async fn caught_up(&self) {
+        let is_registered = |image: &Arc<Image>| {
+            let own = image.brokers.get(&self.config.node_id);
+            own.is_some_and(|broker| broker.incarnation == self.incarnation)
+        };
+        // The channel closes only when the node shuts down.
+        if self.images().wait_for(is_registered).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// A channel on which every new image appears.
     pub(crate) fn images(&self) -> watch::Receiver<Arc<Image>> {
         self.images.clone()

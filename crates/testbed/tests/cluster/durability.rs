@@ -152,3 +152,18 @@ async fn a_torn_segment_is_repaired_from_the_leader() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn the_first_metadata_after_a_start_has_every_acknowledged_topic() {
+    let mut cluster = Cluster::start(&[]).await;
+    cluster.kill(&[3]);
+    let is_created = || async { [0, 36].contains(&cluster.try_create("late", 1, 2, &[]).await.0) };
+    eventually("the topic", || async { is_created().await.then_some(()) }).await;
+    cluster.kill(&[1, 2]);
+    cluster.run(3);
+    eventually("the port", || async { cluster.client(3).await.ok() }).await;
+    assert!(cluster.metadata(3, Some("late")).await.is_err(), "alone, it cannot catch up");
+    cluster.run(1);
+    let first = eventually("an answer", || async { cluster.metadata(3, Some("late")).await.ok() });
+    assert_eq!(first.await.topics[0].partitions.len(), 1);
+}

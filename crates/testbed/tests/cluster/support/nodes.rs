@@ -174,7 +174,11 @@ impl Cluster {
         Client::connect(self.configs[&id].kafka_addr).await
     }
 
-    async fn metadata(&self, id: u32, topic: Option<&str>) -> io::Result<MetadataResponse> {
+    pub(crate) async fn metadata(
+        &self,
+        id: u32,
+        topic: Option<&str>,
+    ) -> io::Result<MetadataResponse> {
         let wanted =
             topic.map(|name| MetadataRequestTopic::default().with_name(Some(topic_name(name))));
         let request = MetadataRequest::default().with_topics(Some(wanted.into_iter().collect()));
