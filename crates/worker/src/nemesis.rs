@@ -10,10 +10,13 @@ use crate::roles::resolve;
 use crate::session::Shared;
 use parking_lot::Mutex;
 use perjury_cluster::faults::describe;
-use perjury_cluster::{Cluster, FaultDomain, FaultSpec, Fired, NodeId, Outcomes, Trigger};
+use perjury_cluster::{
+    Cluster, FaultDomain, FaultSpec, FaultWitness, Fired, NodeId, Outcomes, Trigger,
+};
 use perjury_history::Maintenance;
 use perjury_history::note::{FaultNote, FaultPhase, Witness};
 use serde_json::json;
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -60,6 +63,7 @@ pub async fn follow(
 ) -> Result<(), RecorderError> {
     let stages = Vec::from_iter(sequence.faults.iter().map(|_| Stages::default()));
     let holds = &Mutex::default();
+    let is_drawn = sequence.faults.first().is_some_and(|(_, shared)| shared.plan.is_drawn());
     let began = Instant::now();
     let each = sequence.faults.iter().zip(&stages).map(|(&(fault, shared), own)| {
         let all = sequence.faults.iter().map(|(other, _)| *other).zip(&stages);
@@ -67,13 +71,14 @@ pub async fn follow(
         let before = all.filter(move |(other, _)| {
             !std::ptr::eq(*other, fault) && other.end_ms() <= fault.at_ms
         });
-        let nemesis = Nemesis { cluster, sequence, shared, current, stop, holds };
+        let nemesis = Nemesis { cluster, sequence, shared, current, stop, holds, is_drawn };
         async move {
             // Tasks that wait for this fault continue even if it could not be recorded.
             let _done = [&own.healing, &own.healed].map(CancellationToken::drop_guard_ref);
             let due = stop.run_until_cancelled(nemesis.due(fault, began, before)).await;
             if due.is_some() && !nemesis.is_too_late(fault, began) {
-                nemesis.one(fault, began, own).await?;
+                nemesis.one(fault, own).await?;
+                own.ended.get_or_init(Instant::now);
             }
             Ok(())
         }
@@ -86,6 +91,7 @@ pub async fn follow(
 struct Stages {
     healing: CancellationToken,
     healed: CancellationToken,
+    ended: OnceLock<Instant>,
 }
 
 /// What a fault works with.
@@ -98,6 +104,8 @@ struct Nemesis<'a> {
     stop: &'a CancellationToken,
     /// Which nodes are hit at present: the fault's number, what is done, the node.
     holds: &'a Mutex<Vec<(u32, FaultKind, NodeId)>>,
+    /// Whether the times follow from the interval between faults. Those of a written schedule are times of the run.
+    is_drawn: bool,
 }
 
 impl Nemesis<'_> {
@@ -108,7 +116,7 @@ impl Nemesis<'_> {
         began: Instant,
         before: impl Iterator<Item = (&'t PlannedFault, &'t Stages)>,
     ) {
-        let time = began + Duration::from_millis(fault.at_ms);
+        let mut time = began + Duration::from_millis(fault.at_ms);
         // A schedule by the clock may be too long for each fault to follow all before it from the start.
         if self.recovery_limit().is_none() {
             tokio::time::sleep_until(time).await;
@@ -124,6 +132,10 @@ impl Nemesis<'_> {
                 stages.healing.cancelled().await;
             }
             last_end = last_end.max(Some(other.end_ms()));
+            // A broker may take much longer to start than the interval is.
+            if let Some(ended) = stages.ended.get().filter(|_| self.is_drawn) {
+                time = time.max(*ended + Duration::from_millis(fault.at_ms - other.end_ms()));
+            }
         }
         if let (Some(limit), Some(end)) = (self.recovery_limit(), last_end) {
             // A cluster that does not recover gets its next fault anyway, and the outage is in the history.
@@ -200,22 +212,24 @@ impl Nemesis<'_> {
         }
     }
 
-    /// A node that another fault has killed cannot be paused, which must not make the pause of the others count for nothing.
-    fn without_the_dead(&self, fault: &PlannedFault, nodes: Vec<NodeId>) -> Vec<NodeId> {
-        let holds = self.holds.lock();
-        let is_alive = |node: &NodeId| {
-            !holds.iter().any(|(_, kind, at)| (*kind, at) == (FaultKind::Kill, node))
-        };
-        let alive = Vec::from_iter(nodes.iter().copied().filter(is_alive));
-        if fault.f == FaultKind::Pause && !alive.is_empty() { alive } else { nodes }
+    fn is_dead(&self, node: NodeId) -> bool {
+        self.cluster.driver().exit_of(node).is_some()
     }
 
-    async fn one(
-        &self,
-        fault: &PlannedFault,
-        began: Instant,
-        stages: &Stages,
-    ) -> Result<(), RecorderError> {
+    /// Whether a node is dead, and no fault is going to start it again.
+    fn has_crashed(&self, node: NodeId) -> bool {
+        self.is_dead(node) && self.holds.lock().iter().all(|(.., held)| *held != node)
+    }
+
+    /// A dead node cannot be killed, stopped or paused, which must not make the fault of the others count for nothing.
+    fn without_the_dead(&self, fault: &PlannedFault, nodes: Vec<NodeId>) -> Vec<NodeId> {
+        let alive = Vec::from_iter(nodes.iter().copied().filter(|node| !self.is_dead(*node)));
+        let takes_down = matches!(fault.f, Action::Fault(kind) if kind.takes_down());
+        if takes_down && !alive.is_empty() { alive } else { nodes }
+    }
+
+    async fn one(&self, fault: &PlannedFault, stages: &Stages) -> Result<(), RecorderError> {
+        let due = Instant::now();
         let fired = match fault.on {
             Some(event) => self.wait_for(event, fault).await.map(Some),
             None => Ok(None),
@@ -233,12 +247,14 @@ impl Nemesis<'_> {
             Ok(()) => resolve(self.cluster, self.shared, fault, involved, self.stop).await,
             Err(why) => Err(why),
         };
+        if nodes.as_ref().is_ok_and(|nodes| nodes.iter().all(|node| self.has_crashed(*node))) {
+            return Ok(());
+        }
         let nodes = nodes.map(|nodes| self.without_the_dead(fault, nodes));
         // Events come when they come, and delay the faults after theirs.
         let by_clock =
             self.shared.plan.triggers().next().is_none() && self.recovery_limit().is_none();
-        let start =
-            if by_clock { began + Duration::from_millis(fault.at_ms) } else { Instant::now() };
+        let start = if by_clock { due } else { Instant::now() };
         let lasts = if by_clock || nodes.is_ok() { fault.duration_ms } else { 0 };
         let over = self
             .stop
@@ -398,6 +414,12 @@ impl Nemesis<'_> {
         } else {
             self.making_way(spec.kind == FaultKind::Restart, cluster.apply(spec, asked)).await
         };
+        for (node, done) in &outcome {
+            if let Ok(witness @ FaultWitness { was_killed: true, .. }) = done {
+                tracing::warn!("node {node}: {}", witness.why);
+                shared.progress.stops_killed.fetch_add(1, Ordering::Relaxed);
+            }
+        }
         // Half of a change of the network may have been made: all of it is healed.
         let always = spec.kind.domain() == FaultDomain::Network;
         let hit: Vec<NodeId> = outcome

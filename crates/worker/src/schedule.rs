@@ -331,6 +331,14 @@ impl WorkerPlan {
         self.schedule.push(PlannedFault::upgrade(number, at_ms, self.time_limit_ms));
     }
 
+    /// Whether its faults, apart from an upgrade, are those that follow from the seed.
+    pub(crate) fn is_drawn(&self) -> bool {
+        let (mut drawn, upgrade) = (self.clone(), Action::Maintenance(Maintenance::Upgrade));
+        drawn.nemesis.retain(|other| *other != upgrade);
+        drawn.schedule_faults();
+        drawn.schedule.iter().eq(self.schedule.iter().filter(|fault| fault.f != upgrade))
+    }
+
     /// The distinct faults that the cluster must support for the requested and scheduled faults.
     #[must_use]
     pub fn fault_kinds(&self) -> Vec<FaultKind> {

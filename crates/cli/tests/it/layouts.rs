@@ -243,3 +243,31 @@ fn the_capture_proves_a_cause_without_the_logs_of_the_broker() {
     let harm = &ran.report["anomalies"]["duplicate"]["examples"][0]["harm"];
     assert_eq!(harm["at_fault"]["party"], "broker", "{harm:#}");
 }
+
+/// Runs kills at an interval of 400 ms on one node. Returns the phase and the time of each of their rows.
+fn faults_on(run_command: &str) -> Vec<(String, u64)> {
+    let (_turn, folder) = (turn(), tempfile::tempdir().unwrap());
+    let (layout, store) = (foreground(folder.path(), "", run_command, 1), folder.path().join("s"));
+    let faults = "--nemesis kill --nemesis-interval 400ms --fault-duration 300ms --time-limit 6s --seed 1 \
+                  --send-timeout 1s --recovery-time-limit 1s --final-time-limit 1s --cluster command --layout";
+    run(&store, &Vec::from_iter(faults.split_whitespace().chain([&*layout]).chain(LIGHT)));
+    let kills = crate::support::rows::rows(&store).into_iter().filter(|row| row["f"] == "kill");
+    let step = |row: Value| {
+        (row["value"]["phase"].as_str().unwrap().to_owned(), row["time"].as_u64().unwrap())
+    };
+    kills.map(step).collect()
+}
+
+#[test]
+fn the_interval_counts_from_the_end_of_a_slow_restart() {
+    let steps = faults_on(&format!("sleep 1; {}", broker(1)));
+    let pauses = steps.windows(2).filter(|pair| pair[0].0 == "healed");
+    let pauses_ms = Vec::from_iter(pauses.map(|pair| (pair[1].1 - pair[0].1) / 1_000_000));
+    assert!(!pauses_ms.is_empty() && pauses_ms.iter().all(|ms| *ms >= 200), "{steps:?}");
+}
+
+#[test]
+fn a_broker_that_does_not_start_again_gets_no_further_faults() {
+    let steps = faults_on(&format!("mkdir {{dir}}.once || exit 1; {}", broker(1)));
+    assert_eq!(steps.iter().filter(|(phase, _)| phase == "inject").count(), 1, "{steps:?}");
+}
