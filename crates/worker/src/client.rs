@@ -1,6 +1,6 @@
 //! One process's client: a producer and a consumer that no other process shares.
 
-use crate::librdkafka::pair::LocalPair;
+use crate::librdkafka::pair::{Expiry, LocalPair};
 use crate::outcome;
 use crate::plan::{ClientSettings, TopicSettings};
 pub use crate::seam::{Answer, Polled};
@@ -141,7 +141,7 @@ impl Client {
         settings: &ClientSettings,
     ) -> KafkaResult<Self> {
         let setup = Setup { bootstrap, topic, settings, transactional: None };
-        Ok(Client::with(setup, Box::new(LocalPair::new(setup, None)?)))
+        Ok(Client::with(setup, Box::new(LocalPair::new(setup, None, Expiry::ByLibrary)?)))
     }
 
     pub(crate) fn with(setup: Setup<'_>, pair: Box<dyn Pair>) -> Self {

@@ -4,7 +4,8 @@ use crate::client::Setup;
 use crate::driver::Roles;
 use crate::librdkafka::Epochs;
 use crate::librdkafka::member::LocalMember;
-use crate::librdkafka::pair::LocalPair;
+use crate::librdkafka::pair::{Expiry, LocalPair};
+use crate::plan::Shape;
 use crate::seam::{
     Answer, AskError, Batch, Pair, Polled, Positions, Subscriber, TxnCall, TxnError,
 };
@@ -33,10 +34,13 @@ impl Shared {
         setup: Setup<'_>,
         process: u32,
     ) -> Result<Box<dyn Pair>, SessionError> {
+        // Only a run that asks for an application's way of sending tests what librdkafka does after a timeout.
+        let is_tested = self.plan.shape == Shape::Pipelined && self.driver.is_none();
+        let expiry = if is_tested { Expiry::ByLibrary } else { Expiry::ByCaller };
         let local = || {
             let epochs = Epochs::new(self.recorder.clone(), self.progress.clone(), process);
             witness::pair(self.owner(&LIBRDKAFKA, process), setup, |setup| {
-                Ok(Box::new(LocalPair::new(setup, Some(epochs))?))
+                Ok(Box::new(LocalPair::new(setup, Some(epochs), expiry)?))
             })
         };
         let Some(driver) = &self.driver else { return local() };

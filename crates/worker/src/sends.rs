@@ -320,6 +320,37 @@ mod tests {
         assert!(events[4..6].iter().all(|e| e.ext["producer"] == 0));
     }
 
+    /// How often a producer of this shape raises its epoch around a send that times out.
+    async fn epochs_raised_by_a_timeout(shape: Shape) -> u64 {
+        let cluster = MockCluster::new(1).unwrap();
+        let mut plan = crate::plan::tests::plan(1);
+        (plan.shape, plan.client.send_timeout_ms) = (shape, 1_000);
+        cluster.create_topic(&plan.topic.topic, 1, 1).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("history.jsonl");
+        let recorder = Recorder::create(&path, &Header::default(), Instant::now()).unwrap();
+        let bootstrap = cluster.bootstrap_servers();
+        let shared = Arc::new(Shared::new(plan, bootstrap, Arc::new(recorder), Arc::default()));
+        let (mut session, mut values) = (Session::new(shared.clone(), 1).unwrap(), 0..100);
+        let mut error = async || {
+            let (process, value) = (session.next_process(), values.next().unwrap());
+            session.enqueue(process, 0, &[value], false).await.unwrap().end().await.unwrap().error
+        };
+        while error().await.is_some() {}
+        cluster.broker_down(1).unwrap();
+        assert_eq!(error().await.as_deref(), Some("_MSG_TIMED_OUT"));
+        cluster.broker_up(1).unwrap();
+        while error().await.is_some() {}
+        session.close().await;
+        shared.progress.epochs_raised.load(Ordering::Relaxed)
+    }
+
+    #[tokio::test]
+    async fn a_timeout_makes_a_producer_retry_in_a_new_epoch_only_on_request() {
+        assert_eq!(epochs_raised_by_a_timeout(Shape::Mixed).await, 0);
+        assert_ne!(epochs_raised_by_a_timeout(Shape::Pipelined).await, 0);
+    }
+
     #[test]
     fn an_operation_is_ok_when_any_record_was_acknowledged_and_names_what_is_open() {
         let full = Err(of_send(&KafkaError::MessageProduction(Code::QueueFull)).into());

@@ -62,7 +62,7 @@ pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(360);
 const TIME_LIMIT_MAX: Duration = Duration::from_secs(24 * 3600);
 /// By how much a round may overrun the time limit before it is stopped, unless a tenth of the limit is more.
 const GRACE: Duration = Duration::from_secs(30);
-/// How many faults in a row a send outlasts. After a timeout librdkafka itself writes records twice, which says nothing about the cluster.
+/// How many faults in a row a send outlasts. Only a send that is still being retried tests whether a new leader recognises it.
 const FAULTS_A_SEND: u64 = 4;
 
 /// The table `[audit]` of a plan file.

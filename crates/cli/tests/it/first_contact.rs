@@ -144,11 +144,7 @@ fn an_invalid_response_is_a_finding_against_the_broker_and_clears_the_client() {
         let own = report.findings.iter().find(|one| one.signature == cause);
         assert_eq!(own.map(party), Some(Some(Party::Broker)), "{quirk}: {:#?}", report.findings);
         for finding in report.findings.iter().filter(|one| one.judgement == Judgement::Violation) {
-            // The proxy withholds a response that it cannot decode, so the client only sees its request go unanswered. If that lasts
-            // until a send times out, librdkafka's own bug duplicates the batch, as it does after any lost response.
-            let is_own_bug =
-                cause == "response-undecodable" && finding.signature == "producer-epoch-raised";
-            assert!(is_own_bug || party(finding) != Some(Party::Client), "{quirk}: {finding:#?}");
+            assert_ne!(party(finding), Some(Party::Client), "{quirk}: {finding:#?}");
         }
     }
 }

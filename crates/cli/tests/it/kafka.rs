@@ -4,7 +4,7 @@
 use crate::support::{alone, binary, ended, latest, processes_of, stderr};
 use serde_json::Value;
 
-/// Sends outlast an election. When one times out, librdkafka raises its epoch and may write another batch twice (its issue 4953).
+/// Sends outlast an election, so that their retries reach the new leader.
 const PATIENT: [&str; 2] = ["--send-timeout", "60s"];
 
 /// The report of a run that read every log to its end.

@@ -113,7 +113,7 @@ mod tests {
         let topic = &TopicSettings::default();
         let settings = &ClientSettings { properties: properties.into(), ..Default::default() };
         let setup = Setup { bootstrap, topic, settings, transactional: None };
-        let _pair = LocalPair::new(setup, None).unwrap();
+        let _pair = LocalPair::new(setup, None, crate::librdkafka::pair::Expiry::ByCaller).unwrap();
         for _ in 0..4 {
             let said = tokio::time::timeout_at(deadline, login(&listener)).await.unwrap().unwrap();
             assert!(said.contains(due), "{said:?}");

@@ -27,17 +27,31 @@ use std::time::Duration;
 /// How far a call of a transaction may exceed its timeout before it is abandoned.
 const STUCK: Duration = Duration::from_secs(3);
 
+/// Who gives up on the records of an idempotent producer when their send timeout has passed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Expiry {
+    /// librdkafka, as in an application. It then raises its epoch and sends its other unacknowledged batches again, which no broker can
+    /// recognise as retries (librdkafka#4953).
+    ByLibrary,
+    /// Perjury. The producer keeps retrying in its epoch until it is closed, so only a broker can cause a duplicate.
+    ByCaller,
+}
+
 pub(crate) struct LocalPair {
     topic: String,
     producer: Option<FutureProducer<LogContext>>,
-    portion: Option<usize>,
+    limits: sending::Limits,
     consumer: Reader<LogContext>,
     has_unanswered_end: Arc<AtomicBool>,
 }
 
 impl LocalPair {
     /// No connection is made yet.
-    pub(crate) fn new(setup: Setup<'_>, epochs: Option<Epochs>) -> KafkaResult<Self> {
+    pub(crate) fn new(
+        setup: Setup<'_>,
+        epochs: Option<Epochs>,
+        expiry: Expiry,
+    ) -> KafkaResult<Self> {
         let Setup { bootstrap, topic, settings, transactional } = setup;
         let mut producer = base_config(bootstrap, settings);
         if let Some(transactional) = transactional {
@@ -52,7 +66,12 @@ impl LocalPair {
         }
         set_default(&mut producer, "acks", &settings.acks.to_string());
         set_default(&mut producer, "enable.idempotence", &settings.idempotence.to_string());
-        set_default(&mut producer, "message.timeout.ms", &setup.send_timeout_ms().to_string());
+        // A transaction is aborted before its producer gets a new epoch.
+        let is_untimed = expiry == Expiry::ByCaller
+            && transactional.is_none()
+            && producer.get("enable.idempotence") == Some("true");
+        let own_timeout_ms = if is_untimed { 0 } else { setup.send_timeout_ms() };
+        set_default(&mut producer, "message.timeout.ms", &own_timeout_ms.to_string());
         super::OF_PRODUCERS
             .iter()
             .for_each(|(name, value)| set_default(&mut producer, name, value));
@@ -74,7 +93,10 @@ impl LocalPair {
         Ok(LocalPair {
             topic: topic.topic.clone(),
             producer: Some(created),
-            portion: sending::portion(&producer),
+            limits: sending::Limits {
+                portion: sending::portion(&producer),
+                timeout: is_untimed.then(|| Duration::from_millis(setup.send_timeout_ms())),
+            },
             consumer: Reader::new(&consumer, LogContext::default())?,
             has_unanswered_end,
         })
@@ -91,7 +113,7 @@ impl LocalPair {
 impl Pair for LocalPair {
     fn send(&self, batch: Batch<'_>) -> BoxStream<'static, Answer> {
         match self.producer() {
-            Ok(producer) => sending::send(producer, batch, self.portion),
+            Ok(producer) => sending::send(producer, batch, self.limits),
             Err(error) => {
                 let refused = Err(outcome::of_send(&error).into());
                 futures::stream::repeat(refused).take(batch.values.len()).boxed()

@@ -12,14 +12,27 @@ use crate::varied::Contents;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use rdkafka::ClientConfig;
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{DeliveryFuture, FutureProducer, FutureRecord};
 use std::collections::VecDeque;
+use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
 
 /// `RD_KAFKA_IDEMP_MAX_INFLIGHT`.
 const IN_FLIGHT_MAX: usize = 5;
 
-type Enqueued = Result<DeliveryFuture, Box<Outcome>>;
+/// A record's delivery, and when it is given up unless librdkafka does that.
+type Enqueued = Result<(DeliveryFuture, Option<Instant>), Box<Outcome>>;
+
+/// What is kept to on behalf of a producer.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Limits {
+    /// See [`portion`].
+    pub(super) portion: Option<usize>,
+    /// How long a record's acknowledgement is waited for, if the producer has no timeout of its own.
+    pub(super) timeout: Option<Duration>,
+}
 
 /// How many records a producer with this configuration should get at a time, if that matters.
 pub(super) fn portion(config: &ClientConfig) -> Option<usize> {
@@ -33,6 +46,7 @@ struct Destination {
     partition: i32,
     tombstone: bool,
     is_varied: bool,
+    timeout: Option<Duration>,
 }
 
 impl Destination {
@@ -56,12 +70,24 @@ impl Destination {
             None if self.tombstone => record.headers(first()),
             None => record.payload(body.as_bytes()),
         };
-        self.producer.send_result(record).map_err(|(error, _)| outcome::of_send(&error).into())
+        match self.producer.send_result(record) {
+            Ok(delivery) => {
+                Ok((delivery, self.timeout.and_then(|limit| Instant::now().checked_add(limit))))
+            }
+            Err((error, _)) => Err(outcome::of_send(&error).into()),
+        }
     }
 }
 
 async fn answer(enqueued: Enqueued) -> Answer {
-    match enqueued?.await {
+    let timed_out = KafkaError::MessageProduction(RDKafkaErrorCode::MessageTimedOut);
+    let delivered = match enqueued? {
+        (delivery, None) => delivery.await,
+        (delivery, Some(deadline)) => timeout_at(deadline, delivery)
+            .await
+            .map_err(|_| Box::new(outcome::of_delivery(&timed_out)))?,
+    };
+    match delivered {
         Ok(Ok(delivery)) => Ok((delivery.offset >= 0).then_some(delivery.offset)),
         Ok(Err((error, _))) => Err(outcome::of_delivery(&error).into()),
         // A producer that is gone reports nothing.
@@ -72,11 +98,12 @@ async fn answer(enqueued: Enqueued) -> Answer {
 pub(super) fn send(
     producer: &FutureProducer<LogContext>,
     batch: Batch<'_>,
-    portion: Option<usize>,
+    Limits { portion, timeout }: Limits,
 ) -> BoxStream<'static, Answer> {
     let Batch { topic, partition, tombstone, .. } = batch;
     let (producer, is_varied) = (producer.clone(), batch.varied.is_some());
-    let to = Destination { producer, topic: topic.into(), partition, tombstone, is_varied };
+    let to =
+        Destination { producer, topic: topic.into(), partition, tombstone, is_varied, timeout };
     let is_needed =
         |size: &usize| batch.is_awaited && batch.values.len() > IN_FLIGHT_MAX.max(*size);
     let Some(size) = portion.filter(is_needed) else {
@@ -146,7 +173,8 @@ mod tests {
             is_awaited: true,
         };
         cluster.broker_down(1).unwrap();
-        let mut answers = send(&producer, batch, portion(&config));
+        let limits = Limits { portion: portion(&config), timeout: None };
+        let mut answers = send(&producer, batch, limits);
         assert!(answers.next().now_or_never().is_none());
         // The count includes events that wait to be served.
         assert!((6..50).contains(&producer.in_flight_count()));
@@ -154,7 +182,7 @@ mod tests {
         let offsets: Vec<_> = answers.map(|answer| answer.unwrap().unwrap()).collect().await;
         assert_eq!(offsets, values);
 
-        let nowhere = send(&producer, Batch { partition: 7, ..batch }, portion(&config));
+        let nowhere = send(&producer, Batch { partition: 7, ..batch }, limits);
         assert_eq!(nowhere.map(|answer| answer.is_err()).collect::<Vec<_>>().await, [true; 100]);
     }
 }
