@@ -9,7 +9,6 @@ use crate::exit::usage;
 use anyhow::Result;
 use encoding_rs_io::DecodeReaderBytes;
 use perjury_checker::{Judgement, Report, Verdict};
-use perjury_report::harm::signature_without_error;
 use perjury_run::CHECKS;
 use perjury_store::{RunSummary, Subject};
 use std::collections::BTreeSet;
@@ -125,10 +124,8 @@ impl Known {
             names.contains(listed)
                 || (subject.name.is_empty() && listed.starts_with(Subject::FILES))
         };
-        // A list of an earlier release names a crash or a stall without its error.
-        let wanted = [signature, signature_without_error(signature).unwrap_or(signature)];
-        let wanted = wanted.map(|one| word(one).to_lowercase());
-        self.0.iter().any(|(listed, known)| wanted.contains(known) && is_meant(listed))
+        let wanted = word(signature).to_lowercase();
+        self.0.iter().any(|(listed, known)| *known == wanted && is_meant(listed))
     }
 
     fn judged(

@@ -121,5 +121,5 @@ fn crashes_with_different_errors_are_different_findings_and_an_older_list_still_
     ];
     assert_eq!(signatures(&run.report()), both);
     let code = |known: &str| run.command("check h.jsonl --known known", &format!("- {known}")).0;
-    assert_eq!([both[0], "broker-crash"].map(code), [1, 0]);
+    assert_eq!([both[0], "broker-crash", &both.join("\n- ")].map(code), [1, 1, 0]);
 }
