@@ -22,7 +22,7 @@ pub(crate) struct Gate {
     /// By default, a watch fails on loss, unavailability, under-replication and settings.
     #[arg(long, value_name = "DAMAGE", value_delimiter = ',', help_heading = CHECKS)]
     fail_on: Vec<Damage>,
-    /// Do not exit with 1 for this kind of damage. A broken promise about records or offsets always fails a watch.
+    /// Exit with 0 despite this kind of damage. A broken promise about records or offsets always fails a watch.
     #[arg(long, value_name = "DAMAGE", value_delimiter = ',', help_heading = CHECKS)]
     tolerate: Vec<Damage>,
 }
@@ -41,10 +41,12 @@ enum Damage {
     Exceptions,
     /// At the end of the watch, a partition accepts no writes, offsets or transactions cannot be committed, or the controller quorum has no leader.
     Unavailability,
-    /// At the end of the watch, a replica or a controller is not in sync.
+    /// At the end of the watch, a replica of any topic or a controller is not in sync.
     UnderReplication,
     /// A setting was changed in a way that removes more records, weakens a guarantee or lowers a limit.
     Settings,
+    /// Perjury could not look for some kind of damage, for example for lack of ACLs. The exit code is then 2.
+    Unwatched,
     /// None of these.
     None,
 }
@@ -76,7 +78,10 @@ impl Damage {
             Damage::Settings => {
                 watched::weakened(&report.availability.faults).map(str::to_owned).collect()
             }
-            Damage::Unavailability | Damage::UnderReplication | Damage::None => {
+            Damage::Unavailability
+            | Damage::UnderReplication
+            | Damage::Unwatched
+            | Damage::None => {
                 let stalls = report.violations().filter(|(name, _)| STALLS.contains(&(name, self)));
                 stalls.map(|(_, anomaly)| anomaly.title.clone()).collect()
             }
@@ -91,50 +96,33 @@ fn names(all: impl IntoIterator<Item = Damage>) -> String {
 }
 
 impl Gate {
-    /// Whether `--fail-on` replaces the usual kinds, as it did in release 0.5.0. Earlier releases knew only loss and duplicates, and
-    /// later ones have `--tolerate`.
-    fn replaces_usual(&self) -> bool {
-        let is_of_0_5 = |damage: &Damage| !matches!(damage, Damage::Loss | Damage::Duplicates);
-        self.tolerate.is_empty() && self.fail_on.iter().any(is_of_0_5)
-    }
-
     fn fails_on(&self, damage: Damage) -> bool {
         self.fail_on.contains(&damage)
-            || (USUAL.contains(&damage)
-                && !self.replaces_usual()
-                && !self.tolerate.contains(&damage))
+            || (USUAL.contains(&damage) && !self.tolerate.contains(&damage))
     }
 
-    /// Refuses a contradiction, and warns of a list with its meaning of 0.5.0. Call it before the watch begins.
+    /// Refuses a contradiction. Call it before the watch begins.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
         let is_in_both =
             |damage: &&Damage| **damage != Damage::None && self.tolerate.contains(damage);
         if let Some(damage) = self.fail_on.iter().find(is_in_both) {
             return Err(usage(format!("--fail-on and --tolerate both name {}", names([*damage]))));
         }
-        if self.replaces_usual() {
-            output::to_stderr(&format!(
-                "note    --fail-on {} is deprecated for a watch: the watch then fails only on the damage that you list. Write {} instead",
-                names(self.fail_on.iter().copied()),
-                self.successor()
-            ));
-        }
         Ok(())
     }
 
-    /// The options that say the same today.
-    fn successor(&self) -> String {
-        let tolerated = names(USUAL.into_iter().filter(|damage| !self.fails_on(*damage)));
-        let tolerated = if tolerated.is_empty() { "none" } else { &tolerated };
-        let is_added = |damage: &Damage| !USUAL.contains(damage) && *damage != Damage::None;
-        match names(self.fail_on.iter().copied().filter(is_added)).as_str() {
-            "" => format!("--tolerate {tolerated}"),
-            added => format!("--fail-on {added} --tolerate {tolerated}"),
+    /// Whether the watch has looked at all that it had to. Otherwise stderr says what is missing.
+    pub(crate) fn accepts(&self, unwatched: &[String]) -> bool {
+        let is_tolerated = self.tolerate.contains(&Damage::Unwatched);
+        let label = if is_tolerated { "note    tolerated:" } else { "unknown" };
+        for part in unwatched {
+            output::to_stderr(&format!("{label} not watched: {part} (unwatched)"));
         }
+        is_tolerated || unwatched.is_empty()
     }
 
     /// The exit code. If damage decides it, stderr says which.
-    pub(crate) fn code(&self, report: &Report, has_command_failed: bool) -> ExitCode {
+    pub(crate) fn code(&self, report: &Report, is_incomplete: bool) -> ExitCode {
         let mut has_failed = false;
         for damage in Damage::value_variants().iter().copied() {
             let (found, name) = (damage.found(report).join(", "), names([damage]));
@@ -153,7 +141,7 @@ impl Gate {
         exit::of(match report.verdict {
             _ if has_failed || is_broken => Verdict::Invalid,
             Verdict::Unknown => Verdict::Unknown,
-            _ if has_command_failed || !report.reasons.is_empty() => Verdict::Unknown,
+            _ if is_incomplete || !report.reasons.is_empty() => Verdict::Unknown,
             _ => Verdict::Valid,
         })
     }
@@ -197,17 +185,10 @@ mod tests {
     }
 
     #[test]
-    fn a_list_of_0_5_keeps_its_meaning_and_has_a_successor() {
-        for (list, fails) in
-            [("none", ""), ("loss,settings", "loss,settings"), ("exceptions", "exceptions")]
-        {
-            let old = format!("--fail-on {list}");
-            assert_eq!(failing(&old), fails);
-            let successor = gate(&old).successor();
-            assert!(
-                failing(&successor) == fails && !gate(&successor).replaces_usual(),
-                "{successor}"
-            );
+    fn no_value_of_fail_on_takes_anything_away() {
+        for added in Damage::value_variants() {
+            let gate = gate(&format!("--fail-on {}", names([*added])));
+            assert!(USUAL.into_iter().all(|usual| gate.fails_on(usual)), "{added:?}");
         }
     }
 }

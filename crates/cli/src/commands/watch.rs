@@ -93,7 +93,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         (&stores::made(&args.store)?, &std::env::current_exe()?, Arc::new(Metrics::of(plan)));
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let Watched { finished, has_command_failed } = runtime.block_on(async {
+    let Watched { finished, has_command_failed, unwatched } = runtime.block_on(async {
         let (stop, console) = (&signals::stop_of_run()?, &Meter::new(quiet));
         super::leftovers::undo(&args.store, console);
         if let Some(address) = &args.metrics {
@@ -134,7 +134,8 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     }
     let failure = report.notes.first().filter(|_| has_command_failed);
     failure.inspect(|why| output::to_stderr(&format!("failed  {why}")));
-    Ok(args.gate.code(&report, has_command_failed))
+    let has_watched_all = args.gate.accepts(&unwatched);
+    Ok(args.gate.code(&report, has_command_failed || !has_watched_all))
 }
 
 fn resumed(run: &Path, store: &Path) -> Result<Carried> {

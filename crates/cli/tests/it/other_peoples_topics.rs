@@ -1,4 +1,4 @@
-//! `perjury watch --topic` on a topic that an application uses.
+//! `perjury watch` and a topic that an application uses.
 
 use crate::manual::reader::{Brokers, Reader};
 use crate::private::exports::{exported, is_stored};
@@ -28,14 +28,14 @@ struct Application {
 
 impl Application {
     fn start() -> Application {
+        Application::with_partitions(2)
+    }
+
+    fn with_partitions(partitions: i32) -> Application {
         let (reader, runtime) = (Reader::new(), Runtime::new().unwrap());
         let brokers = reader.brokers();
-        let topic = NewTopic {
-            name: TOPIC.into(),
-            partitions: 1,
-            replication_factor: 3,
-            configs: [].into(),
-        };
+        let topic =
+            NewTopic { name: TOPIC.into(), partitions, replication_factor: 3, configs: [].into() };
         let (probe, first) = (KafkaProbe::new(LIMIT), brokers.addresses.split(',').next().unwrap());
         let is_created = (0..600).any(|_| {
             std::thread::sleep(Duration::from_millis(100));
@@ -47,7 +47,7 @@ impl Application {
     }
 
     fn send(&self) {
-        let record = FutureRecord::to(TOPIC).key(KEY).payload(VALUE);
+        let record = FutureRecord::to(TOPIC).partition(0).key(KEY).payload(VALUE);
         self.runtime.block_on(self.producer.send(record, LIMIT)).unwrap();
     }
 
@@ -107,4 +107,29 @@ fn a_foreign_record_that_arrives_during_a_watch_is_no_anomaly_and_is_stored_nowh
     for private in [KEY, "4111-1111", VALUE_IN_HEX] {
         assert!(!is_stored(home, private) && !exports.contains(private), "{private}");
     }
+}
+
+#[test]
+fn a_watch_that_cannot_check_committed_offsets_is_no_success_unless_that_is_tolerated() {
+    let (_turn, application) = (turn(), Application::with_partitions(1));
+    let blind = application.watch("-- true");
+    let said = stderr(&blind);
+    assert_eq!(blind.status.code(), Some(2), "{said}");
+    assert!(said.contains("unknown not watched: committed offsets"), "{said}");
+    let tolerated = application.watch("--tolerate unwatched -- true");
+    assert_eq!(tolerated.status.code(), Some(0), "{}", stderr(&tolerated));
+}
+
+#[test]
+fn an_under_replicated_partition_of_another_topic_fails_a_watch_and_is_not_named() {
+    let (_turn, application) = (turn(), Application::start());
+    let (home, addresses) = (application.brokers.dir.path(), &application.brokers.addresses);
+    let line = format!(
+        "cd {} && perjury watch -b {addresses} --store store -o json --recovery-time-limit 5s -- docker kill kafka-3",
+        home.display()
+    );
+    let output = ended(application.reader.shell(&line).env("BROKERS", home));
+    assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
+    assert!(is_stored(home, "other-topic-1-0") && is_stored(home, "other-topic-1-1"));
+    assert!(!is_stored(home, &format!("{TOPIC}-0")));
 }

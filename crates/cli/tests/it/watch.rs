@@ -89,8 +89,8 @@ fn a_broker_that_stays_away_fails_the_watch_unless_that_is_tolerated() {
         beside() { watch "$2" "$3" -- sh -c "until [ -e killed ]; do touch $1; sleep 0.1; done" >/dev/null; echo "$1: $?" >&2; }
         beside tolerated --tolerate under-replication & pid=$!
         beside stricter --fail-on loss & pid="$pid $!"
-        beside of-0.5 --fail-on none & pid="$pid $!"
-        soon '[ -e tolerated -a -e stricter -a -e of-0.5 ]'
+        beside strictest --fail-on exceptions & pid="$pid $!"
+        soon '[ -e tolerated -a -e stricter -a -e strictest ]'
         watch -- sh -c 'docker kill kafka-3; touch killed'; code=$?
         touch killed
         wait $pid; exit $code
@@ -98,7 +98,7 @@ fn a_broker_that_stays_away_fails_the_watch_unless_that_is_tolerated() {
     );
     let (said, headline) = (stderr(&output), report["headline"].as_str().unwrap());
     assert_eq!(output.status.code(), Some(1), "{headline}\n{said}");
-    for line in ["tolerated: 0\n", "stricter: 1\n", "of-0.5: 0\n", "--fail-on none is deprecated"] {
+    for line in ["tolerated: 0\n", "stricter: 1\n", "strictest: 1\n"] {
         assert!(said.contains(line), "{line}{said}");
     }
     assert!(headline.contains("under-replicated · 1 broker outage"), "{headline}");

@@ -246,14 +246,14 @@ fn a_run_leaves_no_setting_on_the_brokers() {
 
 #[test]
 #[ignore = "starts Apache Kafka: needs a JDK, mvn and kcat"]
-fn a_user_who_may_only_use_a_topic_gets_a_verdict() {
+fn a_user_who_may_only_use_a_topic_gets_a_verdict_but_no_success() {
     let authorizer =
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let (_turn, cluster) =
         (alone(), Cluster::with(&format!("{authorizer} allow.everyone.if.no.acl.found=true")));
     let watched = cluster
         .ends("admin deny-coordinators; perjury watch -b $BOOTSTRAP -o json --time-limit 3s");
-    let notes = watched.has(0, &["VALID", "none of"]).report["notes"].to_string();
+    let notes = watched.has(2, &["VALID", "none of"]).report["notes"].to_string();
     for what in [
         "committed offsets, since the ACLs deny",
         "transactions, since the ACLs deny",

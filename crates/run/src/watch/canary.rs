@@ -1,6 +1,6 @@
 //! A watch without an end: one run after the other, of which those in which nothing happened are deleted.
 
-use super::{Carried, Watch, Watcher};
+use super::{Carried, Watch, Watched, Watcher};
 use crate::{CheckConfig, Console, Finished, RunError, salvage};
 use perjury_checker::{Report, Verdict};
 use perjury_store::{RunDir, RunId};
@@ -47,8 +47,9 @@ impl Console for Lines<'_> {
 }
 
 /// Watches until it is stopped. Returns the last of the runs that matter most.
-pub(super) async fn run(watch: &Watch<'_>) -> Result<Finished, RunError> {
+pub(super) async fn run(watch: &Watch<'_>) -> Result<Watched, RunError> {
     let (mut carried, mut worst) = (resume(watch)?, None::<Finished>);
+    let mut unwatched = Vec::new();
     loop {
         let mut has_failed = true;
         let mut watcher = Watcher::new(watch, carried.clone());
@@ -58,11 +59,13 @@ pub(super) async fn run(watch: &Watch<'_>) -> Result<Finished, RunError> {
                 let Finished { dir, report, unsaved, .. } = &finished;
                 watch.console.print(&format!("ended   {}", report.headline));
                 has_failed = unsaved.is_some() || report.coverage.final_read == "absent";
+                unwatched = std::mem::take(&mut *watcher.unwatched.lock());
                 carried = carried_from(dir, Some(report)).unwrap_or(carried);
                 worst =
                     worst.filter(|worst| weight(&worst.report) > weight(report)).or(Some(finished));
             }
             Err(RunError::Unreachable(why)) if !watch.stop.early.is_cancelled() => {
+                unwatched = vec!["the cluster, since no broker answered".to_owned()];
                 watch.console.print(&format!("waiting {why}"));
             }
             // A mistake in the command line should not be tried for ever.
@@ -77,7 +80,7 @@ pub(super) async fn run(watch: &Watch<'_>) -> Result<Finished, RunError> {
             watch.stop.early.run_until_cancelled(tokio::time::sleep(RETRY)).await;
         }
         if let Some(worst) = worst.take_if(|_| watch.stop.early.is_cancelled()) {
-            return Ok(worst);
+            return Ok(Watched { finished: worst, has_command_failed: false, unwatched });
         } else if watch.stop.early.is_cancelled() {
             return Err(RunError::Unreachable("it was stopped before the cluster answered".into()));
         }

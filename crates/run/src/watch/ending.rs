@@ -1,11 +1,13 @@
 //! The end of a watch: it shows whether the cluster is whole again, and reads all records back.
 
 use super::incidents::LOOK;
+use super::other_topics;
 use super::quorum::{METADATA_LOG, QuorumCheck};
 use super::work::{Clients, Running, SETTLE};
+use perjury_cluster::probe::ProbeError;
 use perjury_history::note::RunPhase;
 use perjury_history::recovery::{Stall, Task};
-use perjury_worker::recorder::Draft;
+use perjury_worker::recorder::{Draft, RecorderError};
 use perjury_worker::session::SessionError;
 use perjury_worker::workloads::FinalPhase;
 use perjury_worker::workloads::watch::{ReadBack, record_stalls, stall};
@@ -15,6 +17,8 @@ use tokio::time::{Instant, sleep};
 
 /// How long clients still get if the wait for replicas has used up the time to recover.
 const LAST_CHANCE: Duration = Duration::from_secs(30);
+
+const RECOVERY: &str = "the cluster's recovery";
 
 impl Running<'_> {
     /// Until when the cluster may take to recover from the user's command.
@@ -73,21 +77,43 @@ impl Running<'_> {
         None
     }
 
-    /// What is not whole when the time to recover is over.
-    async fn stalls_of_cluster(&self) -> Vec<Stall> {
+    /// Waits until the replicas of all other topics are in sync. Returns the partitions of those that are not at the deadline.
+    async fn until_others_are_whole(&self, deadline: Instant) -> Result<Vec<String>, ProbeError> {
+        loop {
+            let described = other_topics::describe(self.shared).await;
+            let behind = described.map(|all| {
+                other_topics::behind(&all, &self.cluster.metadata(), &self.ongoing.borrow())
+            });
+            let is_over = self.is_pointless() || Instant::now() >= deadline;
+            if is_over || behind.as_ref().is_ok_and(Vec::is_empty) {
+                return behind;
+            }
+            sleep(other_topics::EVERY).await;
+        }
+    }
+
+    /// What is not whole at the deadline.
+    async fn stalls_of_cluster(&self, deadline: Instant) -> Result<Vec<Stall>, RecorderError> {
         // The last writes may have shown that a replica hangs.
         sleep(LOOK).await;
-        let deadline = self.recovery_deadline();
         // One slow answer must not decide, even if the time is over.
         let of_quorum = self.until_quorum_is_whole(deadline.max(Instant::now() + SETTLE));
         let ((), of_quorum) = tokio::join!(self.until_whole(deadline), of_quorum);
+        // This comes last, since a broker that was away until now has only begun to catch up.
+        let of_others = self.until_others_are_whole(deadline).await;
         let mut behind = self.under_replicated();
+        match of_others {
+            Ok(partitions) => behind.extend(partitions),
+            Err(_) => {
+                self.log().misses("the replicas of other topics", "no broker described them")?
+            }
+        }
         behind.extend((of_quorum == Some(Task::Replicate)).then(|| METADATA_LOG.to_owned()));
         let stalled = |task, keys| stall(self.shared, task, self.operated_at(), keys);
         let of_leader =
             (of_quorum == Some(Task::Quorum)).then(|| stalled(Task::Quorum, Vec::new()));
         let of_replicas = (!behind.is_empty()).then(|| stalled(Task::Replicate, behind));
-        of_leader.into_iter().chain(of_replicas).collect()
+        Ok(of_leader.into_iter().chain(of_replicas).collect())
     }
 
     pub(super) async fn finish(&self, clients: Clients<'_>) -> Result<FinalPhase, SessionError> {
@@ -98,7 +124,8 @@ impl Running<'_> {
             _ if self.plan.is_endless => Instant::now() + SETTLE,
             least => self.recovery_deadline().max(Instant::now() + least),
         };
-        if self.is_pointless() || self.is_out_of_reach() {
+        let was_out_of_reach = self.is_out_of_reach();
+        if self.is_pointless() || was_out_of_reach {
             stop.cancel();
         }
         shared.recorder.record(Draft::note(RunPhase::Recovery))?;
@@ -120,10 +147,17 @@ impl Running<'_> {
         };
         let mut stalls = tokio::join!(trying, giving_up).0?;
         if !self.plan.is_endless {
-            stalls.extend(self.stalls_of_cluster().await);
-            if !self.is_pointless() && !self.is_out_of_reach() {
+            stalls.extend(self.stalls_of_cluster(self.recovery_deadline()).await?);
+            // The brokers may be back in time for the last read, which shows only that the records are there.
+            if was_out_of_reach || self.is_out_of_reach() {
+                self.log().misses(RECOVERY, "no broker answered")?;
+            } else if !self.is_pointless() {
                 record_stalls(shared, stalls)?;
             }
+        } else if self.means.stop.early.is_cancelled()
+            && (was_out_of_reach || !self.stalls_of_cluster(Instant::now()).await?.is_empty())
+        {
+            self.log().misses(RECOVERY, "the watch was stopped before the cluster was whole")?;
         }
         // Retention may be about to delete the last records too.
         if self.watcher.has_weakened.load(Ordering::Relaxed) {

@@ -3,6 +3,7 @@
 use super::Metrics;
 use super::identity::Identity;
 use crate::Console;
+use parking_lot::Mutex;
 use perjury_cluster::probe::PartitionMetadata;
 use perjury_cluster::{Cluster, NodeId};
 use perjury_history::note::{ClusterNote, FaultNote, FaultPhase, Observation, Witness};
@@ -29,9 +30,22 @@ pub(super) struct Log<'a> {
     pub(super) shared: &'a Shared,
     pub(super) metrics: &'a Metrics,
     pub(super) console: &'a dyn Console,
+    pub(super) unwatched: &'a Mutex<Vec<String>>,
 }
 
 impl Log<'_> {
+    /// Something is not watched that neither this cluster nor these clients have.
+    pub(super) fn skips(&self, what: &str, why: &str) -> Result<(), RecorderError> {
+        self.console.print(&format!("note    not watched: {what}, since {why}"));
+        self.note(WatchNote::NotWatched { what: what.to_owned(), why: why.to_owned() })
+    }
+
+    /// Something is not watched that may be damaged.
+    pub(super) fn misses(&self, what: &str, why: &str) -> Result<(), RecorderError> {
+        self.unwatched.lock().push(format!("{what}, since {why}"));
+        self.skips(what, why)
+    }
+
     /// An incident has begun, perhaps `silent_ms` ago.
     pub(super) fn begin(
         &self,

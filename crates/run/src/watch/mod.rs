@@ -7,6 +7,7 @@ mod ending;
 mod identity;
 mod incidents;
 mod metrics;
+mod other_topics;
 mod quorum;
 mod risks;
 mod settings;
@@ -159,7 +160,7 @@ impl Wanted {
             network: Some(crate::Network::Host),
             ..self.settings.clone()
         };
-        // Java's default, since a timeout makes librdkafka's producer repeat records. A client file may set its own.
+        // Java's default, so that a send outlasts a restart. A client file may set its own.
         let patient = Settings {
             send_timeout: fixed.send_timeout.or(Some(Span(Duration::from_secs(120)))),
             ..fixed.clone()
@@ -239,6 +240,8 @@ pub struct Watched {
     pub finished: Finished,
     /// Whether the user's command failed, or did not run to its end. The report's notes say which.
     pub has_command_failed: bool,
+    /// What it could not look at, each with the reason. Damage there would have gone unnoticed.
+    pub unwatched: Vec<String>,
 }
 
 impl Watch<'_> {
@@ -249,10 +252,7 @@ impl Watch<'_> {
     pub fn run(&self) -> Pin<Box<dyn Future<Output = Result<Watched, RunError>> + '_>> {
         Box::pin(async {
             if self.plan.watch.as_ref().is_some_and(|watch| watch.is_endless) {
-                return Ok(Watched {
-                    finished: canary::run(self).await?,
-                    has_command_failed: false,
-                });
+                return canary::run(self).await;
             }
             let watcher = Watcher::new(self, self.resumed.cloned().unwrap_or_default());
             let finished = self.once(&watcher, self.console).await;
@@ -262,7 +262,11 @@ impl Watch<'_> {
                 finished.report.notes.insert(0, why.clone());
                 finished.unsaved = finished.dir.write_report(&finished.report).err();
             }
-            Ok(Watched { finished, has_command_failed: failure.is_some() })
+            Ok(Watched {
+                finished,
+                has_command_failed: failure.is_some(),
+                unwatched: watcher.unwatched.into_inner(),
+            })
         })
     }
 

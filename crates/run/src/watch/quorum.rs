@@ -14,6 +14,7 @@ const REQUEST_TIMED_OUT: i16 = 7;
 const CLUSTER_AUTHORIZATION_FAILED: i16 = 31;
 const NOT_CONTROLLER: i16 = 41;
 
+pub(super) const QUORUM: &str = "the controller quorum";
 /// The log that the controllers replicate.
 pub(super) const METADATA_LOG: &str = "__cluster_metadata-0";
 
@@ -21,19 +22,32 @@ async fn describe(shared: &Shared) -> Result<Quorum, ProbeError> {
     any_broker(shared).await?.quorum(Instant::now() + ANSWER_LIMIT).await
 }
 
-/// Why the quorum cannot be watched, as the end of a sentence. One that has no leader from the start can be watched.
-pub(super) async fn why_not_watched(shared: &Shared) -> Option<String> {
-    match describe(shared).await.err()? {
-        ProbeError::Timeout { .. }
-        | ProbeError::Refused {
-            code: NOT_LEADER_OR_FOLLOWER | REQUEST_TIMED_OUT | NOT_CONTROLLER,
-            ..
-        } => None,
-        ProbeError::Version { .. } => Some("the cluster does not serve DescribeQuorum".to_owned()),
-        ProbeError::Refused { code: CLUSTER_AUTHORIZATION_FAILED, .. } => {
-            Some("the ACLs deny Describe on the cluster".to_owned())
+/// Whether the quorum can be watched.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Sight {
+    /// It can, even if it has no leader from the start.
+    Described,
+    /// The cluster has no KRaft controllers.
+    Absent,
+    /// Why it cannot, as the end of a sentence.
+    Hidden(String),
+}
+
+pub(super) async fn sight(shared: &Shared) -> Sight {
+    match describe(shared).await {
+        Ok(_)
+        | Err(
+            ProbeError::Timeout { .. }
+            | ProbeError::Refused {
+                code: NOT_LEADER_OR_FOLLOWER | REQUEST_TIMED_OUT | NOT_CONTROLLER,
+                ..
+            },
+        ) => Sight::Described,
+        Err(ProbeError::Version { .. }) => Sight::Absent,
+        Err(ProbeError::Refused { code: CLUSTER_AUTHORIZATION_FAILED, .. }) => {
+            Sight::Hidden("the ACLs deny Describe on the cluster".to_owned())
         }
-        error => Some(format!("DescribeQuorum failed: {error}")),
+        Err(error) => Sight::Hidden(format!("DescribeQuorum failed: {error}")),
     }
 }
 

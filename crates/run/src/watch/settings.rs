@@ -173,6 +173,9 @@ impl<'a> Changes<'a> {
 
     /// Records the other settings that differ from those at the start.
     pub(crate) fn report(&self) -> Result<(), RecorderError> {
+        if self.described.last.is_empty() {
+            self.log.misses("the settings", "the cluster does not describe them to this user")?;
+        }
         for (change, scopes) in self.described.changes().iter().filter(|(one, _)| !one.is_weaker())
         {
             let text = format!("{} {}", change.clause(), place(scopes));

@@ -3,10 +3,12 @@
 use super::canary::is_damaged;
 use super::command::Command;
 use super::incidents::{Incidents, LOOK, Log, Ongoing};
+use super::quorum::{QUORUM, Sight};
 use super::{Carried, Changes, Metrics, Watch, WatchPlan, lost_offsets, quorum, risks};
 use crate::RunPlan;
 use crate::console::{Console, Phase, showing};
 use crate::execute::{Interruption, Means};
+use parking_lot::Mutex;
 use perjury_checker::Report;
 use perjury_cluster::Cluster;
 use perjury_history::note::{ClusterNote, Observation, RunPhase};
@@ -44,6 +46,8 @@ pub(crate) struct Watcher {
     pub(super) has_weakened: AtomicBool,
     /// Whether this process has written to the topic before. A record of another producer that came since does not end a canary.
     pub(super) follows_own_run: bool,
+    /// See [`super::Watched::unwatched`].
+    pub(super) unwatched: Mutex<Vec<String>>,
 }
 
 /// That run, while its clients work.
@@ -59,6 +63,8 @@ pub(super) struct Running<'a> {
     pub(super) operated: OnceLock<i64>,
     /// Set once the cluster is known to describe its quorum of controllers.
     pub(super) watches_quorum: AtomicBool,
+    /// Set once it is known what can be watched.
+    is_ready: AtomicBool,
     groups: Status,
     transactions: Status,
     /// Ends the clients.
@@ -83,7 +89,12 @@ impl Watcher {
             carried,
             has_weakened: AtomicBool::new(false),
             follows_own_run: false,
+            unwatched: Mutex::default(),
         }
+    }
+
+    fn log<'a>(&'a self, shared: &'a Shared, console: &'a dyn Console) -> Log<'a> {
+        Log { shared, metrics: &self.metrics, console, unwatched: &self.unwatched }
     }
 
     /// Follows the settings, beginning with those of the earlier run.
@@ -92,8 +103,7 @@ impl Watcher {
         shared: &'a Shared,
         console: &'a dyn Console,
     ) -> Result<Changes<'a>, RecorderError> {
-        let mut changes =
-            Changes::new(Log { shared, metrics: &self.metrics, console }, &self.has_weakened);
+        let mut changes = Changes::new(self.log(shared, console), &self.has_weakened);
         let Carried { topic, settings, .. } = &self.carried;
         if !settings.is_empty() {
             let seen =
@@ -122,6 +132,7 @@ impl Watcher {
             topic_lost: CancellationToken::new(),
             operated: OnceLock::new(),
             watches_quorum: AtomicBool::new(false),
+            is_ready: AtomicBool::new(false),
             groups: Status::default(),
             transactions: Status::default(),
             halt: CancellationToken::new(),
@@ -153,8 +164,8 @@ fn damage(report: &Report) -> [u64; 3] {
 }
 
 impl Running<'_> {
-    fn log(&self) -> Log<'_> {
-        Log { shared: self.shared, metrics: &self.watcher.metrics, console: self.means.console }
+    pub(super) fn log(&self) -> Log<'_> {
+        self.watcher.log(self.shared, self.means.console)
     }
 
     async fn work(&self) -> Result<FinalPhase, SessionError> {
@@ -215,6 +226,9 @@ impl Running<'_> {
             // An incident should be in one history.
             stop.early.run_until_cancelled(self.until_whole(Instant::now() + INCIDENT_MAX)).await;
         } else {
+            if !self.is_ready.load(Ordering::Relaxed) {
+                self.log().misses("committed offsets", "the watch ended before it was ready")?;
+            }
             // A script may end before its last broker is back, or before that is seen to be away.
             stop.now.run_until_cancelled(sleep(SETTLE)).await;
             self.until_whole(self.recovery_deadline()).await;
@@ -241,6 +255,7 @@ impl Running<'_> {
             return Ok(());
         }
         self.warn().await?;
+        self.is_ready.store(true, Ordering::Relaxed);
         shared.time.begin();
         shared.recorder.record(Draft::note(RunPhase::UnderWay))?;
         tokio::select! {
@@ -262,23 +277,25 @@ impl Running<'_> {
             console.print(&format!("note    broker {node} leads no partition of {topic}"));
         }
         let has_internal = known.partitions.iter().any(|one| one.topic != *topic);
-        let quorum_unwatched = quorum::why_not_watched(self.shared).await;
-        self.watches_quorum.store(quorum_unwatched.is_none(), Ordering::Relaxed);
-        let left_out = [
-            ("the controller quorum", quorum_unwatched),
-            ("committed offsets", self.groups.why_not()),
-            ("transactions", self.transactions.why_not()),
-            (
-                "the replicas of internal topics",
-                (!has_internal)
-                    .then(|| "the cluster does not describe them to this user".to_owned()),
-            ),
-        ];
-        for (what, why) in
-            left_out.into_iter().filter_map(|(what, why)| Some((what.to_owned(), why?)))
-        {
-            console.print(&format!("note    not watched: {what}, since {why}"));
-            self.log().note(WatchNote::NotWatched { what, why })?;
+        let quorum = quorum::sight(self.shared).await;
+        self.watches_quorum.store(quorum == Sight::Described, Ordering::Relaxed);
+        let log = self.log();
+        match quorum {
+            Sight::Described => {}
+            Sight::Absent => log.skips(QUORUM, "the cluster does not serve DescribeQuorum")?,
+            Sight::Hidden(why) => log.misses(QUORUM, &why)?,
+        }
+        if let Some(why) = self.groups.why_not() {
+            log.misses("committed offsets", &why)?;
+        }
+        match (Transactions::ruled_out(&self.shared.plan), self.transactions.why_not()) {
+            (Some(why), _) => log.skips("transactions", why)?,
+            (None, Some(why)) => log.misses("transactions", &why)?,
+            (None, None) => {}
+        }
+        if !has_internal {
+            let why = "the cluster does not describe them to this user";
+            log.misses("the replicas of internal topics", why)?;
         }
         for risk in risks::find(self.shared, &known, &ongoing).await {
             if let WatchNote::Risk { text, .. } = &risk {
