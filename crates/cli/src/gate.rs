@@ -47,6 +47,8 @@ enum Damage {
     Settings,
     /// Perjury could not look for some kind of damage, for example for lack of ACLs. The exit code is then 2.
     Unwatched,
+    /// Perjury saw no restart, outage or election while your command ran, so the watch shows nothing about them. The exit code is then 2.
+    NoIncident,
     /// None of these.
     None,
 }
@@ -81,6 +83,7 @@ impl Damage {
             Damage::Unavailability
             | Damage::UnderReplication
             | Damage::Unwatched
+            | Damage::NoIncident
             | Damage::None => {
                 let stalls = report.violations().filter(|(name, _)| STALLS.contains(&(name, self)));
                 stalls.map(|(_, anomaly)| anomaly.title.clone()).collect()
@@ -119,6 +122,18 @@ impl Gate {
             output::to_stderr(&format!("{label} not watched: {part} (unwatched)"));
         }
         is_tolerated || unwatched.is_empty()
+    }
+
+    /// Whether the watch of a command has seen it do something. It may have operated another cluster, or only have begun a rollout.
+    pub(crate) fn accepts_incidents(&self, report: &Report) -> bool {
+        let is_accepted =
+            !report.availability.faults.is_empty() || self.tolerate.contains(&Damage::NoIncident);
+        if !is_accepted {
+            output::to_stderr(
+                "unknown the command caused no restart, outage or election; if it is not meant to, give --tolerate no-incident",
+            );
+        }
+        is_accepted
     }
 
     /// The exit code. If damage decides it, stderr says which.

@@ -135,7 +135,9 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let failure = report.notes.first().filter(|_| has_command_failed);
     failure.inspect(|why| output::to_stderr(&format!("failed  {why}")));
     let has_watched_all = args.gate.accepts(&unwatched);
-    Ok(args.gate.code(&report, has_command_failed || !has_watched_all))
+    let is_command_done =
+        args.command.is_empty() || (!has_command_failed && args.gate.accepts_incidents(&report));
+    Ok(args.gate.code(&report, !(is_command_done && has_watched_all)))
 }
 
 fn resumed(run: &Path, store: &Path) -> Result<Carried> {

@@ -57,7 +57,7 @@ impl Application {
 
     fn watch(&self, options: &str) -> Output {
         let line = format!(
-            "cd {} && perjury watch -b {} --topic {TOPIC} --store store -o json {options}",
+            "cd {} && perjury watch -b {} --topic {TOPIC} --tolerate no-incident --store store -o json {options}",
             self.brokers.dir.path().display(),
             self.brokers.addresses
         );

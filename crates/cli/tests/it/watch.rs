@@ -40,6 +40,18 @@ fn a_failed_command_is_no_success_although_every_record_is_there() {
 }
 
 #[test]
+fn a_command_that_does_nothing_to_the_cluster_is_no_success() {
+    let (output, report, _) = operate("perjury watch -b $BOOTSTRAP -o json -- true");
+    let said = stderr(&output);
+    assert_eq!(
+        (output.status.code(), report["verdict"].as_str()),
+        (Some(2), Some("valid")),
+        "{said}"
+    );
+    assert!(said.contains("--tolerate no-incident") && !said.contains("(unwatched)"), "{said}");
+}
+
+#[test]
 fn a_canary_survives_its_own_kill_and_counts_a_loss_while_it_runs() {
     let (output, report, brokers) = operate(
         r#"
