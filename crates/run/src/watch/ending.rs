@@ -151,7 +151,8 @@ impl Running<'_> {
             // The brokers may be back in time for the last read, which shows only that the records are there.
             if was_out_of_reach || self.is_out_of_reach() {
                 self.log().misses(RECOVERY, "no broker answered")?;
-            } else if !self.is_pointless() {
+            }
+            if !self.is_pointless() && !self.is_out_of_reach() {
                 record_stalls(shared, stalls)?;
             }
         } else if self.means.stop.early.is_cancelled()
