@@ -277,6 +277,7 @@ mod tests {
     use perjury_history::{Event, Header};
     use rdkafka::error::{KafkaError, RDKafkaErrorCode as Code};
     use rdkafka::mocking::MockCluster;
+    use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
     use std::sync::atomic::Ordering;
     use std::time::{Duration, Instant};
 
@@ -337,9 +338,10 @@ mod tests {
             session.enqueue(process, 0, &[value], false).await.unwrap().end().await.unwrap().error
         };
         while error().await.is_some() {}
-        cluster.broker_down(1).unwrap();
+        let refusal = RDKafkaRespErr::RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS;
+        cluster.request_errors(RDKafkaApiKey::Produce, &[refusal; 1_000]);
         assert_eq!(error().await.as_deref(), Some("_MSG_TIMED_OUT"));
-        cluster.broker_up(1).unwrap();
+        cluster.clear_request_errors(RDKafkaApiKey::Produce);
         while error().await.is_some() {}
         session.close().await;
         shared.progress.epochs_raised.load(Ordering::Relaxed)

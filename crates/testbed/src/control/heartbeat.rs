@@ -35,6 +35,11 @@ impl Lease {
         self.nanos(Instant::now()) < self.until.load(Ordering::Acquire)
     }
 
+    /// Whether it has ever been valid.
+    pub(crate) fn was_granted(&self) -> bool {
+        self.until.load(Ordering::Acquire) > 0
+    }
+
     fn renew(&self, until: Instant) {
         self.until.fetch_max(self.nanos(until), Ordering::AcqRel);
     }

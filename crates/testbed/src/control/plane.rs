@@ -149,15 +149,16 @@ impl ControlPlane {
         Arc::clone(&self.images.borrow())
     }
 
-    /// Waits until the image has this incarnation's registration, and so everything that was committed before the node started. Its own
-    /// journal does not tell how much that is: it may have lost the last commit index, or never have heard of it.
+    /// Waits until this incarnation has been unfenced once, as a Kafka broker does. Its image then has everything that was committed before
+    /// it started. The journal does not tell how much that is: it may have lost the last commit index, or never have heard of it.
     pub(crate) async fn caught_up(&self) {
-        let is_registered = |image: &Arc<Image>| {
+        let was_unfenced = |image: &Arc<Image>| {
             let own = image.brokers.get(&self.config.node_id);
-            own.is_some_and(|broker| broker.incarnation == self.incarnation)
+            self.lease.was_granted()
+                || own.is_some_and(|own| own.incarnation == self.incarnation && !own.fenced)
         };
         // The channel closes only when the node shuts down.
-        if self.images().wait_for(is_registered).await.is_err() {
+        if self.images().wait_for(was_unfenced).await.is_err() {
             std::future::pending::<()>().await;
         }
     }
