@@ -99,7 +99,7 @@ fn an_exception_in_a_private_log_stays_out_of_the_evidence() {
 }
 
 #[test]
-fn crashes_with_different_errors_are_different_findings_and_an_older_list_still_knows_them() {
+fn crashes_with_different_errors_are_different_findings_and_each_needs_its_own_known_line() {
     let mut run = Recording::of(include_str!(
         "../../../../../histories/broker-crash/crash-long-after-a-power-loss.jsonl"
     ));
