@@ -62,6 +62,18 @@ fn a_canary_deletes_old_runs_but_counts_them_and_keeps_one_with_a_ticket() {
 }
 
 #[test]
+fn a_command_that_does_nothing_to_the_cluster_is_no_success() {
+    let (output, report, _) = operate("perjury watch -b $BOOTSTRAP -o json -- true");
+    let said = stderr(&output);
+    assert_eq!(
+        (output.status.code(), report["verdict"].as_str()),
+        (Some(2), Some("valid")),
+        "{said}"
+    );
+    assert!(said.contains("--tolerate no-incident") && !said.contains("(unwatched)"), "{said}");
+}
+
+#[test]
 fn a_canary_survives_its_own_kill_and_counts_a_loss_while_it_runs() {
     let (output, report, brokers) = operate(
         r#"
@@ -111,8 +123,8 @@ fn a_broker_that_stays_away_fails_the_watch_unless_that_is_tolerated() {
         beside() { watch "$2" "$3" -- sh -c "until [ -e killed ]; do touch $1; sleep 0.1; done" >/dev/null; echo "$1: $?" >&2; }
         beside tolerated --tolerate under-replication & pid=$!
         beside stricter --fail-on loss & pid="$pid $!"
-        beside of-0.5 --fail-on none & pid="$pid $!"
-        soon '[ -e tolerated -a -e stricter -a -e of-0.5 ]'
+        beside strictest --fail-on exceptions & pid="$pid $!"
+        soon '[ -e tolerated -a -e stricter -a -e strictest ]'
         watch -- sh -c 'docker kill kafka-3; touch killed'; code=$?
         touch killed
         wait $pid; exit $code
@@ -120,7 +132,7 @@ fn a_broker_that_stays_away_fails_the_watch_unless_that_is_tolerated() {
     );
     let (said, headline) = (stderr(&output), report["headline"].as_str().unwrap());
     assert_eq!(output.status.code(), Some(1), "{headline}\n{said}");
-    for line in ["tolerated: 0\n", "stricter: 1\n", "of-0.5: 0\n", "--fail-on none is deprecated"] {
+    for line in ["tolerated: 0\n", "stricter: 1\n", "strictest: 1\n"] {
         assert!(said.contains(line), "{line}{said}");
     }
     assert!(headline.contains("under-replicated · 1 broker outage"), "{headline}");

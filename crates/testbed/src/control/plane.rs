@@ -149,6 +149,20 @@ impl ControlPlane {
         Arc::clone(&self.images.borrow())
     }
 
+    /// Waits until this incarnation has been unfenced once, as a Kafka broker does. Its image then has everything that was committed before
+    /// it started. The journal does not tell how much that is: it may have lost the last commit index, or never have heard of it.
+    pub(crate) async fn caught_up(&self) {
+        let was_unfenced = |image: &Arc<Image>| {
+            let own = image.brokers.get(&self.config.node_id);
+            self.lease.was_granted()
+                || own.is_some_and(|own| own.incarnation == self.incarnation && !own.fenced)
+        };
+        // The channel closes only when the node shuts down.
+        if self.images().wait_for(was_unfenced).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// A channel on which every new image appears.
     pub(crate) fn images(&self) -> watch::Receiver<Arc<Image>> {
         self.images.clone()
