@@ -60,7 +60,12 @@ pub(crate) fn filter_entry(entry: &mut DigestEntry, store: &Store, audience: Aud
     }
 }
 
-pub(crate) fn filter_digest(digest: &mut Digest, campaign: &Campaign, store: &Store, audience: Audience) {
+pub(crate) fn filter_digest(
+    digest: &mut Digest,
+    campaign: &Campaign,
+    store: &Store,
+    audience: Audience,
+) {
     digest.entries.iter_mut().for_each(|entry| filter_entry(entry, store, audience));
     filter_conclusion(&mut digest.conclusion, campaign, audience);
 }

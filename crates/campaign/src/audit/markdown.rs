@@ -5,7 +5,9 @@ use super::scorecard::{Row, Scorecard, Standing};
 /// The findings and the promises, with a column for each scorecard, and below them the first case of each finding.
 #[must_use]
 pub fn markdown(cards: &[Scorecard]) -> String {
-    let cards = &Vec::from_iter(cards.iter().map(|card| card.exported(perjury_privacy::Audience::Public)))[..];
+    let cards =
+        &Vec::from_iter(cards.iter().map(|card| card.exported(perjury_privacy::Audience::Public)))
+            [..];
     if let [card @ Scorecard { problem: Some(_), .. }] = cards {
         return format!("**{}.** {}", text(&card.cluster), text(&card.answer));
     }

@@ -11,7 +11,6 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use chrono::Utc;
-use perjury_privacy::Audience;
 use perjury_campaign::audit::{Scorecard, markdown};
 use perjury_campaign::shrink::{ShrinkPlan, ShrinkResult};
 use perjury_campaign::{
@@ -19,6 +18,7 @@ use perjury_campaign::{
     Submission, public_plan,
 };
 use perjury_checker::ledger::Tone;
+use perjury_privacy::Audience;
 use perjury_store::{Estimate, Index, Provenance};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -206,7 +206,9 @@ pub(crate) async fn show(
         let (campaign, overview) = with_overview(campaigns, &id, &index)?;
         let mut digest =
             (!campaign.is_repetition()).then(|| Digest::read(&campaign, &index)).transpose()?;
-        digest.iter_mut().for_each(|digest| filter_digest(digest, &campaign, campaigns.store(), Audience::Team));
+        digest
+            .iter_mut()
+            .for_each(|digest| filter_digest(digest, &campaign, campaigns.store(), Audience::Team));
         Ok(Json(CampaignDetail {
             summary: CampaignSummary::of(&campaign),
             toml: public_plan(&campaigns.toml(&id)?),

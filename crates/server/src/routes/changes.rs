@@ -7,8 +7,8 @@ use crate::webhook::{Outbox, Topic, Undelivered};
 use axum::Json;
 use axum::extract::State;
 use chrono::SecondsFormat;
-use perjury_privacy::Audience;
 use perjury_campaign::{BuildGrid, DigestEntry};
+use perjury_privacy::Audience;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -68,7 +68,9 @@ pub(crate) async fn list(State(state): State<AppState>) -> Result<Json<Changes>,
         let mut changes = Vec::from_iter(of_builds.chain(troubles));
         changes.sort_by(|a, b| b.at.cmp(&a.at));
         changes.truncate(CHANGES_MAX);
-        changes.iter_mut().for_each(|change| filter_entry(&mut change.entry, &state.store, Audience::Team));
+        changes
+            .iter_mut()
+            .for_each(|change| filter_entry(&mut change.entry, &state.store, Audience::Team));
         let outboxes = Topic::ALL.map(|topic| Outbox::of(state.store.root(), topic).undelivered());
         let undelivered =
             outboxes.into_iter().filter(|one| one.failed > 0 || one.problem.is_some());

@@ -93,7 +93,8 @@ impl Outbox {
 
     /// Adds a message. It replaces one of the same name that is still waiting.
     pub(super) fn put(&self, name: &str, message: &impl Serialize) -> Result<(), StoreError> {
-        perjury_store::create_private(&self.folder).map_err(StoreError::io("create", &self.folder))?;
+        perjury_store::create_private(&self.folder)
+            .map_err(StoreError::io("create", &self.folder))?;
         write_json(&self.folder.join(format!("{name}.json")), message)?;
         let waiting = self.waiting();
         let mut oldest = waiting.iter().rev().skip(WAITING_MAX);
@@ -109,7 +110,8 @@ impl Outbox {
     pub(super) fn give_up(&self, message: &Waiting, why: &str) -> Result<(), StoreError> {
         let failed = self.folder.join(FAILED);
         let kept = failed.join(message.path.file_name().unwrap_or_default());
-        let moved = perjury_store::create_private(&failed).and_then(|()| fs::rename(&message.path, &kept));
+        let moved =
+            perjury_store::create_private(&failed).and_then(|()| fs::rename(&message.path, &kept));
         moved.map_err(StoreError::io("move", &message.path))?;
         tracing::error!(receiver = self.topic.option(), why, kept = %kept.display(), "giving up on a message");
         Ok(())

@@ -26,10 +26,7 @@ pub(super) fn archive_of(dir: &RunDir, entry: &RunEntry) -> Result<File> {
     if copy.history_path().exists() {
         let whole = perjury_intake::read_run(&dir.history_path(), "history.jsonl")?;
         let mut file = BufWriter::new(File::create(copy.history_path())?);
-        perjury_history::jsonl::write(
-            &filter.history(&whole).unwrap_or(whole),
-            &mut file,
-        )?;
+        perjury_history::jsonl::write(&filter.history(&whole).unwrap_or(whole), &mut file)?;
         file.flush()?;
     }
     filter_files(copy.path(), "", &filter)?;
