@@ -95,14 +95,7 @@ impl Prepared {
     pub(crate) fn new(source: Source, wanted: &EvidenceOptions) -> Result<Prepared, EvidenceError> {
         let Source { id, mut text, mut history, mut summary, mut plan, judged, dir } = source;
         let mut report = judged.check(&history);
-        let (header, mut redaction) = (json!(history.header), wanted.redaction);
-        if report.is_of_application() || report.is_of_sequences() {
-            // Its records are Perjury's own, and its names get pseudonyms unless they are included.
-            if report.is_of_application() && wanted.audience != Audience::Public && redaction.keys {
-                return Err(EvidenceError::NotRedactable);
-            }
-            redaction.values = false;
-        }
+        let (header, redaction) = (json!(history.header), possible(wanted, &report)?);
         let filter = Filter::new(&header, &plan, wanted.audience, redaction);
         let filter = filter.with_rows(&history, &report.model);
         let public = Filter::of(&header, &plan);
@@ -115,11 +108,8 @@ impl Prepared {
         let finding = focus.as_ref().and_then(|one| one.finding(&report));
         let signature = crate::ticket::told(&report, finding.map(|one| one.signature.as_str()));
         let originals = Originals::of(dir.as_ref(), finding, redaction, &filter)?;
-        // A copy of a run has the rows without the files, and a ticket must cite only what its bundle holds.
-        let is_cited = finding
-            .and_then(|one| harm::Harm::of(&report, one))
-            .is_some_and(|harm| harm.captured || !harm.segments.is_empty());
-        let is_traceless = originals.files.is_empty() && (is_cited || !redaction.is_none());
+        let is_traceless =
+            originals.files.is_empty() && (is_cited(&report, finding) || !redaction.is_none());
         let plain = is_traceless.then(|| without_traces(&history)).flatten();
         let filtered = filter.history(plain.as_ref().unwrap_or(&history));
         if let Some(filtered) = filtered.or(plain) {
@@ -127,26 +117,13 @@ impl Prepared {
             report = same_as(&report, judged.check(&history), "the private data")?;
         }
         let focus = focus.filter(|one| report.anomalies.contains_key(&one.anomaly));
-        let id = match &dir {
-            Some(dir) => public_id(&filter, dir.id().name(), dir.id().time()),
-            None if filter.shows_name(&id, true) => id,
-            None => format!("{NAMELESS}-{}", &sha256(&[&text])[..8]),
-        };
+        let id = shown_id(&filter, id, dir.as_ref(), &text);
         filter.plan(&mut plan);
-        filter.json(&mut summary);
-        summary["id"] = id.as_str().into();
-        summary["name"] = id.split('/').next().into();
-        if let Some(dir) = &dir {
-            summary["time"] = dir.id().time().into();
-        }
+        filter_summary(&filter, &mut summary, &id);
         let dir = dir.filter(|_| !filter.withholds_logs());
         let mut lines = logged(dir.as_ref(), &history, &report, focus.as_ref())?;
         let configs = dir.as_ref().map(|dir| configs(dir, &filter)).unwrap_or_default();
-        let parsed = configs.iter().filter_map(|(_, c)| serde_json::from_slice::<Value>(c).ok());
-        parsed.for_each(|settings| secrets.learn(&settings));
-        for Line { line, .. } in &mut lines {
-            line.text = filter.log_line(&secrets.text(&line.text)).into();
-        }
+        clean_lines(&mut lines, &filter, &mut secrets, &configs);
         if let Some(clean) = secretless(&secrets, &text) {
             let options = jsonl::ReadOptions::default();
             history = jsonl::read(clean.as_slice(), "the cleaned history", &options)?;
@@ -174,6 +151,54 @@ impl Prepared {
             header,
             focus,
         })
+    }
+}
+
+/// What can be redacted of that which is asked for.
+fn possible(wanted: &EvidenceOptions, report: &Report) -> Result<Redaction, EvidenceError> {
+    let asked = wanted.redaction;
+    if report.is_of_application() && wanted.audience != Audience::Public && asked.keys {
+        return Err(EvidenceError::NotRedactable);
+    }
+    // These records are Perjury's own, and the check depends on their numbers and sizes.
+    let are_generated = report.is_of_application() || report.is_of_sequences();
+    Ok(Redaction { values: asked.values && !are_generated, ..asked })
+}
+
+/// Whether the ticket would cite segments or requests. A copy of a run has those rows without the files.
+fn is_cited(report: &Report, finding: Option<&Finding>) -> bool {
+    let harm = finding.and_then(|one| harm::Harm::of(report, one));
+    harm.is_some_and(|harm| harm.captured || !harm.segments.is_empty())
+}
+
+/// How the evidence calls its run or its file. `text` is the filtered history.
+fn shown_id(filter: &Filter, id: String, dir: Option<&RunDir>, text: &[u8]) -> String {
+    match dir {
+        Some(dir) => public_id(filter, dir.id().name(), dir.id().time()),
+        None if filter.shows_name(&id, true) => id,
+        None => format!("{NAMELESS}-{}", &sha256(&[text])[..8]),
+    }
+}
+
+fn filter_summary(filter: &Filter, summary: &mut Value, id: &str) {
+    filter.json(summary);
+    let (name, time) = id.split_once('/').unwrap_or((id, ""));
+    for (field, shown) in [("id", id), ("name", name), ("time", time)] {
+        summary[field] = shown.into();
+    }
+}
+
+/// Logs may repeat the secrets of the nodes' configurations.
+fn clean_lines(
+    lines: &mut [Line],
+    filter: &Filter,
+    secrets: &mut Secrets,
+    configs: &[(String, Vec<u8>)],
+) {
+    let parsed = configs.iter().filter_map(|(_, c)| serde_json::from_slice::<Value>(c).ok());
+    parsed.for_each(|settings| secrets.learn(&settings));
+    for Line { line, .. } in lines {
+        line.text = filter.log_line(&secrets.text(&line.text)).into();
     }
 }
 

@@ -8,6 +8,7 @@ use perjury_history::History;
 use perjury_privacy::Filter;
 use perjury_render::Export;
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
+use std::collections::BTreeSet;
 
 /// What stands for a name that may not be shown.
 pub(crate) const NAMELESS: &str = "history";
@@ -46,7 +47,14 @@ pub(crate) fn same_as(before: &Report, after: Report, what: &str) -> Result<Repo
         outcome.anomalies.remove(BROKER_EXCEPTION.name);
         outcome
     };
-    if outcome(before) == outcome(&after) && fates(before) == fates(&after) {
+    // A cause may lose its proof with a private log, but none may take its place.
+    let causes = |report: &Report| {
+        BTreeSet::from_iter(report.findings.iter().filter_map(|one| one.cause.clone()))
+    };
+    if outcome(before) == outcome(&after)
+        && fates(before) == fates(&after)
+        && causes(&after).is_subset(&causes(before))
+    {
         return Ok(after);
     }
     Err(EvidenceError::VerdictChanged {
@@ -64,5 +72,7 @@ fn conclusion(report: &Report) -> String {
             " with {present} records present, {lost} lost, {removed} removed, {undetermined} undetermined and {duplicated} duplicated"
         )
     });
-    format!("{}{records}", Outcome::of(report))
+    let causes = report.findings.iter().filter_map(|one| one.cause.as_deref());
+    let causes = String::from_iter(causes.map(|cause| format!(", caused by {cause}")));
+    format!("{}{records}{causes}", Outcome::of(report))
 }

@@ -26,14 +26,15 @@ fn histories(folder: &str) -> impl Iterator<Item = (PathBuf, History, Report)> {
 }
 
 #[test]
-fn every_history_of_kafka_in_the_corpus_keeps_its_result_and_its_findings() {
+fn every_history_of_kafka_or_an_application_keeps_its_result_and_its_findings() {
     let (mut tried, mut changed) = (0, Vec::new());
     let result = |report: &Report| {
         let findings = Vec::from_iter(report.findings.iter().map(|one| one.signature.clone()));
         (Outcome::of(report), findings, report.ledger.as_ref().map(|ledger| ledger.fates))
     };
     let is_of_kafka = |(.., report): &(PathBuf, History, Report)| report.model == "kafka";
-    for (path, history, report) in histories("../../histories").filter(is_of_kafka) {
+    let corpus = histories("../../histories").filter(is_of_kafka);
+    for (path, history, report) in corpus.chain(histories("../app-checker/tests")) {
         let filter = Filter::of(&json!(history.header), &Value::Null);
         let public = filter.with_rows(&history, &report.model).history(&history);
         let again = public.map(|public| result(&check(&public, &Options::default())));

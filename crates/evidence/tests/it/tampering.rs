@@ -76,7 +76,7 @@ fn altered(from: &str, to: &str) -> String {
 
 #[test]
 fn a_changed_operation_of_a_page_is_named() {
-    let send = r#"{"index":3,"time":40000000,"process":0,"type":"ok","f":"send","value":[["send","payments.eu-0",[1,"#;
+    let send = r#"{"index":3,"time":40000000,"process":0,"type":"ok","f":"send","value":[["send","topic-a-0",[1,"#;
     let other = send.replace("[1,", "[9,");
     let found = verify(altered(send, &other).as_bytes(), "x.html", None).unwrap();
     assert!(!found.is_verified());

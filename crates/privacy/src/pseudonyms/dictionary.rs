@@ -196,7 +196,11 @@ impl Dictionary {
             Value::String(text) if is_among(KEYS, field) => self.key(text),
             Value::String(text) if is_among(NAMES, field) => self.name(Kind::Other, text),
             Value::String(text) if field == "file" && self.scope.author == Author::User => {
-                self.name(Kind::File, text);
+                // A dump is called `FOLDER in FILE`, which reads best with the pseudonym of that file.
+                let file = text.rsplit_once(" in ").and_then(|(_, file)| self.names.get(file));
+                if file.is_none() {
+                    self.name(Kind::File, text);
+                }
             }
             // Where an application's effects are.
             Value::String(text) if let Some(topic) = text.strip_prefix("topic:") => {

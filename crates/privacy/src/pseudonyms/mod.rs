@@ -24,6 +24,8 @@ use text::Rewriter;
 const KEYWORDS: &str = "\
     acks analysis anomaly code driver f how isolation_level judgement kind level model party phase promises schema source state \
     status step strike stream target task tone type verdict what";
+/// The fields that hold numbers by the names of topics, even if such a name is an ordinary word.
+const BY_NAME: &str = "beginnings committed offsets reached records targets topics";
 /// The fields with code that is Perjury's own, or that the user has attached.
 const PROGRAMS: &str = "driver_sources program script";
 /// The words in the names of fields whose numbers are positions, times or counts. Under another name, a long one may be the user's.
@@ -228,9 +230,11 @@ impl Pseudonyms {
                 items.iter_mut().for_each(|item| self.within(field, item, is_figure));
             }
             Value::Object(fields) => {
+                let is_by_name = is_among(BY_NAME, field) && fields.values().all(Value::is_number);
                 for (name, mut value) in std::mem::take(fields) {
                     self.within(&name, &mut value, is_figure);
-                    fields.insert(self.keyword(&name), value);
+                    let known = self.dictionary.names.get(&name).filter(|_| is_by_name);
+                    fields.insert(known.unwrap_or_else(|| self.keyword(&name)), value);
                 }
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => {}

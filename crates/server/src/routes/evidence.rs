@@ -14,11 +14,12 @@ use perjury_checker::Report;
 use perjury_evidence::ticket::Tracker;
 use perjury_evidence::{OpenedBundle, Redaction, bundle_name, public_id};
 use perjury_history::{Header, jsonl};
-use perjury_privacy::Filter;
+use perjury_privacy::{Audience, Filter};
 use perjury_render::Export;
 use perjury_store::RunDir;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::ffi::OsStr;
 use std::sync::Arc;
 use utoipa::IntoParams;
@@ -218,8 +219,13 @@ pub(crate) async fn file_ticket(
     // Only the browser knows under which address this server is reached.
     let origin = headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin = origin.filter(|origin| origin.starts_with("http") && !origin.contains('['));
-    let hides_hosts = query.include_private.or(query.include_application) != Some(true)
-        || query.redact.as_deref().is_some_and(|all| all.contains("hosts"));
+    let audience = match query.include_private.or(query.include_application) {
+        Some(true) => Audience::Trusted,
+        _ => Audience::Public,
+    };
+    let asked = query.redact.as_deref().and_then(|all| all.parse().ok()).unwrap_or_default();
+    let filter = Filter::new(&Value::Null, &Value::Null, audience, asked);
+    let hides_hosts = origin.is_some_and(|origin| filter.text(origin) != origin);
     command.extend(
         origin.filter(|_| !hides_hosts).map(|origin| format!("--link={origin}/runs/{}", run.id())),
     );

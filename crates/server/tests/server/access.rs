@@ -161,6 +161,24 @@ async fn a_share_link_shows_its_run_to_a_stranger_and_nothing_else() {
     assert_eq!(page.header("set-cookie"), "");
 }
 
+/// The checker of these tests makes no evidence, and so no copy with pseudonyms.
+#[tokio::test]
+async fn a_share_link_never_falls_back_to_the_originals_of_a_foreign_history() {
+    let served = Served::closed();
+    let header = json!({"perjury": "history", "format": "1.0"});
+    let place = served.place("uploaded/20261124T000000.000Z");
+    std::fs::write(place.join("history.jsonl"), format!("{header}\n")).unwrap();
+    let run = "/api/v1/runs/uploaded/20261124T000000.000Z";
+    let token = format!("Bearer {}", served.token(Role::Run));
+    let auth = [("authorization", token.as_str())];
+    let made = post(&served, &format!("{run}/share"), &auth, json!({"hours": 1})).await;
+    let session = cookie(&served.get(made.json()["url"].as_str().unwrap()).await);
+    for part in ["", "/operations", "/timeline", "/files/history.jsonl"] {
+        let answer = get_with(&served, &format!("{run}{part}"), &session).await;
+        assert_eq!((answer.status, answer.error()), (StatusCode::FORBIDDEN, "only-shared".into()));
+    }
+}
+
 #[tokio::test]
 async fn a_share_link_is_listed_can_be_revoked_and_ends_with_the_token_that_made_it() {
     let served = Served::closed();

@@ -179,6 +179,7 @@ fn header(day: u32) -> Value {
         "perjury": "history", "format": "1.0", "name": "lost", "seed": 7, "workload": "queue",
         "nemesis": ["kill"], "started": format!("2026-11-{day}T12:04:31.207Z"),
         "config": {"acks": "all"}, "cluster": {"driver": "testbed", "bugs": ["forget-unsynced"]},
+        "plan": {"cluster": {"driver": "testbed"}},
     })
 }
 

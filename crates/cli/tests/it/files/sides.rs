@@ -142,7 +142,8 @@ fn an_id_that_a_spreadsheet_would_change_is_marked_as_text() {
     let values = Vec::from_iter(table.lines().skip(1).map(|row| row.split(',').nth(3).unwrap()));
     assert_eq!(values[..7], ids.map(|id| format!("'{id}")));
     assert_eq!(values[7..], ["12", "-3", "e5", "password=abc123"]);
-    let said = crate::support::stderr(&desk.run("evidence latest -o sent-again.csv"));
+    let said =
+        crate::support::stderr(&desk.run("evidence latest -o sent-again.csv --include-private"));
     let table = desk.text("sent-again.csv");
     assert!(
         said.contains("in 1 of the rows, a secret was removed") && !table.contains("abc123"),

@@ -145,18 +145,23 @@ fn tables_dumps_and_lists_leave_without_their_records_and_their_names() {
     let further = case.check("<acks>.csv <read>.json --role <acks>.csv=producer", 1);
     assert!(case.keeps_its_data(&further).contains("value-2"));
 
+    let batch = |offset: u32, crc: u32| {
+        format!(
+            "baseOffset: {offset} lastOffset: {offset} count: 1 baseSequence: -1 lastSequence: -1 producerId: -1 \
+             producerEpoch: -1 partitionLeaderEpoch: 0 isTransactional: false isControl: false deleteHorizonMs: \
+             OptionalLong.empty position: {} CreateTime: 1790000000000 size: 80 magic: 2 compresscodec: none crc: {crc} \
+             isvalid: true\n| offset: {offset} CreateTime: 1790000000000 keySize: -1 valueSize: 13 sequence: -1 \
+             headerKeys: [] payload: <a>{crc}\n",
+            offset * 80
+        )
+    };
     for (host, crc) in [("<host1>", 1), ("<host2>", 2)] {
-        let dump = format!(
-            "Dumping /srv/{host}/<topic>-0/00000000000000000000.log\nLog starting offset: 0\n\
-             baseOffset: 0 lastOffset: 0 count: 1 baseSequence: -1 lastSequence: -1 producerId: -1 producerEpoch: -1 \
-             partitionLeaderEpoch: 0 isTransactional: false isControl: false deleteHorizonMs: OptionalLong.empty position: 0 \
-             CreateTime: 1790000000000 size: 80 magic: 2 compresscodec: none crc: {crc} isvalid: true\n\
-             | offset: 0 CreateTime: 1790000000000 keySize: -1 valueSize: 13 sequence: -1 headerKeys: [] payload: <a>{crc}\n"
-        );
-        case.put(&format!("{host}.example.dump"), &dump);
+        let title = format!("Dumping /srv/{host}/<topic>-0/00000000000000000000.log\n");
+        let batches = [batch(0, 7), batch(1, crc), batch(2, 9)].concat();
+        case.put(&format!("{host}.example.dump"), &(title + "Log starting offset: 0\n" + &batches));
     }
     let further = case.check("<host1>.example.dump <host2>.example.dump", 1);
-    assert!(case.keeps_its_data(&further).contains("file-2"));
+    assert!(case.keeps_its_data(&further).contains("topic-a-0 in file-2"));
 
     case.put("<source>.csv", "<column>,sum\n<a>,5\n<b>,5\n<c>,5\n");
     case.put("<sink>.csv", "sum,<column>\n5,<a>\n5,<c>\n");

@@ -93,21 +93,17 @@ fn doubt_strangers(logs: &mut Logs) {
     }
 }
 
-/// Gives each record the value that counts. With `whole_values` the user vouches for those of which nothing tells.
-pub(super) fn resolve(logs: &mut Logs, Reading { whole_values, patterns, .. }: &Reading) {
-    let whole_values = *whole_values;
-    let may_be_mistaken =
-        |by: &Printer| matches!(by, Printer::Kcat | Printer::Rpk | Printer::Console);
-    if !whole_values
-        && logs.sources.iter().any(|source| source.printers.iter().any(may_be_mistaken))
-    {
-        doubt_strangers(logs);
-    }
-    let Logs { rows, source_of, sources, .. } = logs;
-    if rows.iter().flat_map(Row::records).all(|seen| seen.fidelity == Fidelity::Bytes) {
-        return;
-    }
-    let (mut known, sent) = sends(rows);
+/// Whether a file was taken for the output of a tool that another one may resemble.
+fn may_be_mistaken(logs: &Logs) -> bool {
+    let mut printers = logs.sources.iter().flat_map(|source| &source.printers);
+    printers.any(|by| matches!(by, Printer::Kcat | Printer::Rpk | Printer::Console))
+}
+
+/// The records that were read, by their fidelity and their source.
+fn by_reader<'r>(
+    rows: &'r mut [Row],
+    source_of: &[usize],
+) -> BTreeMap<(Fidelity, usize), Vec<&'r mut Seen>> {
     let mut readers: BTreeMap<(Fidelity, usize), Vec<&mut Seen>> = BTreeMap::new();
     for row in rows {
         let (Act::Poll(records), source) = (&mut row.act, source_of[row.process as usize]) else {
@@ -117,8 +113,22 @@ pub(super) fn resolve(logs: &mut Logs, Reading { whole_values, patterns, .. }: &
             .iter_mut()
             .for_each(|seen| readers.entry((seen.fidelity, source)).or_default().push(seen));
     }
+    readers
+}
+
+/// Gives each record the value that counts. With `whole_values` the user vouches for those of which nothing tells.
+pub(super) fn resolve(logs: &mut Logs, Reading { whole_values, patterns, .. }: &Reading) {
+    let whole_values = *whole_values;
+    if !whole_values && may_be_mistaken(logs) {
+        doubt_strangers(logs);
+    }
+    let Logs { rows, source_of, sources, .. } = logs;
+    if rows.iter().flat_map(Row::records).all(|seen| seen.fidelity == Fidelity::Bytes) {
+        return;
+    }
+    let (mut known, sent) = sends(rows);
     let (mut doubts, mut compared) = (BTreeMap::new(), BTreeSet::new());
-    for ((fidelity, source), records) in readers {
+    for ((fidelity, source), records) in by_reader(rows, source_of) {
         let agrees = |seen: &&mut Seen| {
             Some(known.get(&seen.place())?.iter().any(|(value, ..)| *value == seen.value))
         };
