@@ -42,6 +42,9 @@ impl Output {
     }
 }
 
+/// Repeats a check on another history.
+pub(crate) type Check<'a> = &'a dyn Fn(&History) -> Report;
+
 /// What is known of the history of a report, for the forms that are passed on.
 #[derive(Clone, Copy)]
 pub(crate) struct About<'a> {
@@ -49,7 +52,7 @@ pub(crate) struct About<'a> {
     /// It is read from the path unless it is given.
     pub(crate) header: Option<&'a Header>,
     /// The rows if they are at hand, and the check that made the report.
-    pub(crate) rows: Option<(&'a History, &'a dyn Fn(&History) -> Report)>,
+    pub(crate) rows: Option<(&'a History, Check<'a>)>,
     pub(crate) audience: Audience,
 }
 

@@ -103,11 +103,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     ticket.body.extend(args.link.iter().map(|link| format!("\nThe whole report: {link}\n")));
     let create = target.create(&ticket);
     if args.dry_run {
-        output::write(&shown(&create, args.tracker))?;
-        let example = perjury_evidence::ticket::Created { id: "ISSUE".into(), url: String::new() };
-        if let Some(attach) = target.attach(&example, &made) {
-            output::write(&format!("\n{}", shown(&attach, args.tracker)))?;
-        }
+        show_requests(&target, &create, &made)?;
         return Ok(ExitCode::from(exit::VALID));
     }
     let sender = Sender::new(args.tracker, &args.url)?;
@@ -157,6 +153,15 @@ fn unattached(issue: &str, file: Result<OutFile>, made: &Bundle) -> String {
         Err(error) => error.to_string(),
     };
     format!("the issue {issue} was created, but the evidence could not be attached ({now})")
+}
+
+/// Prints what a dry run would have sent.
+fn show_requests(target: &Target, create: &Request, made: &Bundle) -> Result<()> {
+    output::write(&shown(create, target.tracker()))?;
+    let example = perjury_evidence::ticket::Created { id: "ISSUE".into(), url: String::new() };
+    target
+        .attach(&example, made)
+        .map_or(Ok(()), |attach| output::write(&format!("\n{}", shown(&attach, target.tracker()))))
 }
 
 /// A request as text, with a placeholder for the token.

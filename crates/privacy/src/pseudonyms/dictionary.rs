@@ -38,6 +38,9 @@ const LABELS: [&str; 9] = [
 const PROPERTIES: [&str; 4] =
     ["/client/properties", "/client/library/properties", "/cluster/settings", "/topic/configs"];
 
+/// Kafka refuses a longer name. The limit also bounds the work on a text that consists of dashes and digits.
+const TOPIC_BYTES_MAX: usize = 249;
+
 /// Keys below this number are positions, such as those of partitions.
 const LARGE: i64 = 1_000_000;
 
@@ -48,7 +51,8 @@ pub(super) fn is_among(all: &str, word: &str) -> bool {
 /// Topic and partition of a key such as `orders-2`.
 pub(super) fn split_key(key: &str) -> Option<(&str, &str)> {
     let (topic, partition) = key.rsplit_once('-')?;
-    (vocabulary::is_short_number(partition) && !topic.is_empty()).then_some((topic, partition))
+    let is_topic = (1..=TOPIC_BYTES_MAX).contains(&topic.len());
+    (is_topic && vocabulary::is_short_number(partition)).then_some((topic, partition))
 }
 
 /// `a`, …, `z`, `aa`, `ab`, ….

@@ -84,3 +84,15 @@ fn claims_stay_when_topics_and_values_have_their_names() {
     assert_eq!(Claims::of(&public), Claims::of(&rows.header));
     assert_eq!(public.check_options, rows.header.check_options);
 }
+
+#[test]
+fn a_long_text_of_short_names_and_partitions_is_filtered() {
+    let [dashes, commas] = ["-1", ",t"].map(|piece| format!("t{}", piece.repeat(200_000)));
+    let rows = history(&[
+        json!({"perjury": "history", "format": "1.0"}),
+        json!({"type": "ok", "process": 0, "f": "send", "value": [["send", "t-0", [0, 1]]],
+            "dashes": dashes, "commas": commas}),
+    ]);
+    let public = Value::Object(filtered(&rows).event(0).ext).to_string();
+    assert!(public.contains("topic-a,topic-a") && !public.contains(",t,"));
+}

@@ -124,9 +124,10 @@ impl Rewriter {
     }
 
     fn known(&self, dictionary: &Dictionary, text: &str) -> Vec<(Range<usize>, String)> {
+        let is_prose = text.contains(char::is_whitespace);
         let change = |found: aho_corasick::Match| {
             let pseudonym = self.pseudonyms[found.pattern().as_usize()].clone();
-            is_meant(dictionary.scope.author, text, found.range())
+            is_meant(dictionary.scope.author, (text, is_prose), found.range())
                 .then(|| (found.range(), pseudonym))
         };
         self.originals.iter().flat_map(|all| all.find_iter(text)).filter_map(change).collect()
@@ -149,7 +150,7 @@ impl Rewriter {
 }
 
 /// Whether an original stands at this place of a text, and not another word with the same letters.
-fn is_meant(author: Author, text: &str, at: Range<usize>) -> bool {
+fn is_meant(author: Author, (text, is_prose): (&str, bool), at: Range<usize>) -> bool {
     let (before, word, after) = (&text[..at.start], &text[at.clone()], &text[at.end..]);
     let is_inside = before.ends_with(char::is_alphanumeric) && word.starts_with(joins)
         || after.starts_with(char::is_alphanumeric) && word.ends_with(joins);
@@ -163,8 +164,7 @@ fn is_meant(author: Author, text: &str, at: Range<usize>) -> bool {
     let is_introduced =
         ["topic ", "group ", "-prefix ", "=", "\""].iter().any(|it| before.ends_with(it));
     let is_alone = !rest.starts_with(char::is_alphanumeric)
-        && (!text.contains(char::is_whitespace)
-            || !is_short && (author == Author::User || is_introduced));
+        && (!is_prose || !is_short && (author == Author::User || is_introduced));
     !before.ends_with(joins) && (has_partition || is_alone)
 }
 
