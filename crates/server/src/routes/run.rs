@@ -95,7 +95,7 @@ impl Detail {
         self.files.retain(|file| file.path == "history.jsonl");
         self.nodes.retain(|_| !filter.withholds_logs());
         // The address names a host of the team.
-        self.summary["job_url"] = Value::Null;
+        self.summary.as_object_mut().map(|fields| fields.shift_remove("job_url"));
         filter.json(&mut self.summary);
         Detail {
             report: self.report.map(|report| filter.report(&report).into_owned()),
