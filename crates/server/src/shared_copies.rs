@@ -59,9 +59,10 @@ impl SharedCopies {
             let refused = |_| ApiError::withheld();
             let (name, zip) =
                 made(state, caller, run, EvidenceQuery::default(), None).await.map_err(refused)?;
-            let (folder, id) = (Scratch::new(state.store.root())?, run.id().clone());
+            let (folder, original) = (Scratch::new(state.store.root())?, run.clone());
             let histories = Arc::new(state.histories.emptied());
-            let unpack = move || unpacked(OpenedBundle::open(zip, &name)?, &id, folder, histories);
+            let unpack =
+                move || unpacked(OpenedBundle::open(zip, &name)?, &original, folder, histories);
             let copy = tokio::task::spawn_blocking(unpack).await?;
             copy.map(Arc::new).map_err(|error| ApiError::internal(error.to_string()))
         });
@@ -81,14 +82,15 @@ impl SharedCopies {
 
 fn unpacked(
     bundle: OpenedBundle,
-    id: &RunId,
+    original: &RunDir,
     folder: Scratch,
     histories: Arc<Histories>,
 ) -> Result<SharedCopy, Box<dyn Error + Send + Sync>> {
     let store = Arc::new(Store::open(&folder.path)?);
-    let run = store.create_exactly(id, Utc::now())?;
+    let (status, now) = (original.status()?, Utc::now());
+    let run = store.create_exactly(original.id(), status.as_ref().map_or(now, |it| it.started))?;
     std::fs::write(run.history_path(), bundle.history()?)?;
     std::fs::write(run.report_path(), bundle.content("report.json")?)?;
-    run.mark_complete(Utc::now())?;
+    run.mark_complete(status.and_then(|it| it.finished).unwrap_or(now))?;
     Ok(SharedCopy { store, histories, run, _folder: folder })
 }

@@ -59,6 +59,26 @@ fn evidence_is_made_verified_and_refused_when_it_is_changed() {
     assert_eq!(found["breaches"][0]["member"], "history.jsonl", "{found}");
 }
 
+const RELEASE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/releases/0.6.0");
+
+#[test]
+fn evidence_whose_text_was_not_compared_is_not_called_verified() {
+    let output = perjury(&["verify", &format!("{RELEASE}/evidence.zip")]);
+    let said = stdout(&output);
+    assert_eq!(output.status.code(), Some(0), "{said}");
+    assert!(said.starts_with("INTACT, VERDICT CONFIRMED, TEXT NOT COMPARED"), "{said}");
+}
+
+#[test]
+fn a_run_of_raw_requests_can_be_redacted() {
+    let dir = tempfile::tempdir().unwrap();
+    let (source, out) = (format!("{RELEASE}/protocol.zip"), dir.path().join("redacted.zip"));
+    let made = perjury(&["evidence", &source, "--redact", "values,hosts,keys", "-o", arg(&out)]);
+    assert_eq!(made.status.code(), Some(0), "{}", stderr(&made));
+    let said = stdout(&perjury(&["verify", arg(&out)]));
+    assert!(said.starts_with("VERIFIED") && said.contains("again: invalid"), "{said}");
+}
+
 #[test]
 fn bad_arguments_say_what_to_do() {
     let history = lost_write();
