@@ -33,7 +33,7 @@ pub enum Audience {
     /// Anybody: neither private text nor the user's data is there.
     #[default]
     Public,
-    /// Those who may read the store: they see its records and names, but no private text.
+    /// The readers of the store: they see its records and names, but no private text.
     Team,
     /// Somebody to whom the user chose to show everything.
     Trusted,
@@ -49,17 +49,17 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// That of a run with this header and this `plan.json`, for the public. Either may be null.
+    /// The filter for public exports of a run with this header and this `plan.json`. Either may be null.
     pub fn of(header: &Value, plan: &Value) -> Filter {
         Filter::new(header, plan, Audience::Public, Redaction::default())
     }
 
-    /// The same for those who may read the store.
+    /// The filter of a run for the readers of its store.
     pub fn for_team(header: &Value, plan: &Value) -> Filter {
         Filter::new(header, plan, Audience::Team, Redaction::default())
     }
 
-    /// The same for any audience. What is `asked` for gets pseudonyms even if the audience may see it.
+    /// The filter of a run for any audience. What is `asked` for gets pseudonyms even if the audience may see it.
     pub fn new(header: &Value, plan: &Value, audience: Audience, asked: Redaction) -> Filter {
         let hides_users = audience == Audience::Public;
         let scope = Scope { author: Author::of(header, plan), hides_users, asked };
@@ -131,7 +131,7 @@ impl Filter {
         self.private.preview()
     }
 
-    /// The same for the parts of rows that have private text.
+    /// The parts of rows that have private text, for their owner to read before including them.
     pub fn preview_of_rows(&self, history: &History) -> Vec<String> {
         let mut lines = Vec::new();
         self.private.history(history, &mut |line| lines.push(line));

@@ -18,7 +18,7 @@ const OF_THE_RECORD: [&str; 5] =
 /// What became of the runs that were to be deleted.
 #[derive(Debug, Default)]
 pub struct Deleted {
-    /// Those that are gone.
+    /// The runs that are gone.
     pub gone: Vec<RunId>,
     /// Why each of the others is still there.
     pub failures: Vec<StoreError>,

@@ -33,7 +33,7 @@ pub struct SharedRuns {
 }
 
 impl SharedRuns {
-    /// Those of the store with this root.
+    /// The share links of the store with this root.
     #[must_use]
     pub fn of(root: &Path) -> SharedRuns {
         let access = root.join(".access");

@@ -35,7 +35,7 @@ impl Audit {
         Some(AuditTurn { took_ms: turn.outcome.take()?.took_ms, turn })
     }
 
-    /// The same without the private text of its plans, to be sent to a server.
+    /// This audit without the private text of its plans, to be sent to a server.
     #[must_use]
     pub fn without_private_text(&self) -> Audit {
         Audit {

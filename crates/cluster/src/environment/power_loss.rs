@@ -3,8 +3,8 @@
 //! The file system is asked, so this holds for a broker in any language. It sees whole blocks, and neither overwritten blocks nor
 //! directory entries. All of those count as synced, so a broker never loses a byte that it has synced.
 //!
-//! Nor does it tell whether a file's length was synced: a file that was sized and then filled looks like one that was appended to. So
-//! every file keeps its length, and its lost blocks read as zeros. A real power loss can leave both kinds of file like that.
+//! The file system does not tell whether a file's length was synced: a file that was sized and then filled looks like one that was appended
+//! to. So every file keeps its length, and its lost blocks read as zeros. A real power loss can leave both kinds of file like that.
 
 use super::files::{Damage, copy_path};
 use perjury_platform::OnDisk;

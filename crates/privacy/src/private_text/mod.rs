@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 pub(crate) struct PrivateText(Option<Inventory>);
 
 impl PrivateText {
-    /// That of a run with this header and this `plan.json`. Either may be null. A history from another recorder has no private text.
+    /// The private text of a run with this header and this `plan.json`. Either may be null. A history from another recorder has no private text.
     pub(crate) fn of(header: &Value, plan: &Value) -> PrivateText {
         let run = Inventory::of([&header["plan"], plan], !header[APPLICATION].is_null());
         PrivateText(run.map(|run| run.recorded_by(&header["versions"]["perjury"])))

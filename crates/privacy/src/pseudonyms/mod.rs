@@ -49,7 +49,7 @@ impl PartialEq for Pseudonyms {
 }
 
 impl Pseudonyms {
-    /// Those of the names in a header and a plan.
+    /// The pseudonyms of the names in a header and a plan.
     pub(crate) fn new(scope: Scope, header: &Value, plan: &Value) -> Pseudonyms {
         Pseudonyms::of(Dictionary::new(scope, header, plan), false)
     }
@@ -58,7 +58,7 @@ impl Pseudonyms {
         Pseudonyms { rewriter: Rewriter::new(&dictionary), dictionary, has_requests }
     }
 
-    /// These, and those of the records and names in the rows of a history. `model` is what it was judged as.
+    /// Adds pseudonyms for the records and names in the rows of a history. `model` is what it was judged as.
     pub(crate) fn with_rows(&self, history: &History, model: &str) -> Pseudonyms {
         let (mut dictionary, author) = (self.dictionary.clone(), self.scope().author);
         dictionary.is_general = model != crate::KAFKA && author == Author::User;

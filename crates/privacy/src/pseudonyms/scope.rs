@@ -19,7 +19,7 @@ pub(crate) enum Author {
 }
 
 impl Author {
-    /// That of a run with this header and this `plan.json`. Either may be null.
+    /// The author of a run with this header and this `plan.json`. Either may be null.
     pub(crate) fn of(header: &Value, plan: &Value) -> Author {
         let plans = [&header["plan"], plan];
         let has = |pointer: &str| {

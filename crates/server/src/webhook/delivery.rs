@@ -30,7 +30,7 @@ pub(crate) struct Receiver {
     agent: Agent,
     /// When any message may be sent next.
     pause: Pause,
-    /// The same for each message that the receiver has refused.
+    /// When each message that the receiver has refused may be sent again.
     refused: BTreeMap<PathBuf, Pause>,
 }
 

@@ -112,7 +112,7 @@ impl Seen {
         Seen { value: text.into(), size, fidelity, is_exact, ends_in_space, ..self }
     }
 
-    /// The same record, if its value may go on in the next lines.
+    /// Marks this record as one whose value may go on in the next lines.
     pub(super) fn undelimited(self) -> Seen {
         let rest = (self.fidelity != Fidelity::Missing).then(Box::default);
         Seen { rest, is_exact: false, ..self }
