@@ -54,7 +54,7 @@ test("the report of an application shows its crash points, and speaks of no brok
   const complained = complaints(page);
   await page.goto("/");
   await page.getByRole("button", { name: "Check a history" }).click();
-  await page.locator(".upload input[type=file]").setInputFiles("../crates/app-checker/tests/no-flush.jsonl");
+  await page.locator(".upload input[type=file]").setInputFiles("../crates/check/app-checker/tests/no-flush.jsonl");
   await page.getByRole("button", { name: "Check it" }).click();
   await expect(page.getByTestId("verdict")).toContainText("Your application lost 2 of 20 records");
   await expect(page.getByTestId("answer")).toContainText("Flush the producer before you commit.");

@@ -67,7 +67,7 @@ fn explore(cluster: &str, seed: usize) -> Explored {
     let output = run.output().unwrap();
     let path = store.path().join("latest/history.jsonl");
     assert!(path.exists(), "{}", String::from_utf8_lossy(&output.stderr));
-    let history = perjury_intake::read_run(&path, "the run").unwrap();
+    let history = perjury_formats::read_run(&path, "the run").unwrap();
     let (mut sequences, mut times) = (BTreeMap::<u32, Vec<Step>>::new(), Vec::new());
     for row in (0..history.len()).filter(|row| history.f(*row).as_str() == STEP_FUNCTION) {
         times.extend(history.time(row));

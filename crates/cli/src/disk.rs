@@ -7,8 +7,8 @@ use perjury_checker::Report;
 use perjury_checker::stages::{
     Joined, Outline, Plan, Planner, Shards, StageError, Summary, Task, Undivided,
 };
+use perjury_formats::Pieces;
 use perjury_history::{Header, History};
-use perjury_intake::Pieces;
 use perjury_run::CheckConfig;
 use std::fs::File;
 use std::io;
@@ -66,7 +66,7 @@ impl Shelf {
         let full = |why| {
             anyhow!(
                 "no room on disk for the shards of the history, in {} ({why}); set TMPDIR to use another folder",
-                perjury_spill::folder().display()
+                perjury_platform::spill::folder().display()
             )
         };
         self.file.write_all_at(slice, at).map_err(full)?;
@@ -121,7 +121,7 @@ pub(crate) fn project(
         });
     match stored {
         // A run that is in progress has gone on meanwhile.
-        Err(why) if why.is::<StageError>() || why.is::<perjury_intake::IntakeError>() => {
+        Err(why) if why.is::<StageError>() || why.is::<perjury_formats::IntakeError>() => {
             return Ok(None);
         }
         other => other?,

@@ -6,6 +6,8 @@
 )]
 
 mod audits;
+#[cfg(feature = "buckets")]
+mod bucket;
 mod build_label;
 mod causes;
 mod commands;
@@ -38,7 +40,7 @@ use std::process::ExitCode;
 use tracing_subscriber::EnvFilter;
 
 /// glibc's allocator keeps a pool for each of the many threads that librdkafka starts with every client, and gives little of
-/// it back: a run of hours grows. jemalloc gives back what is free; `crates/spill/src/tuning.rs` says how soon.
+/// it back: a run of hours grows. jemalloc gives back what is free; `crates/core/platform/src/spill/tuning.rs` says how soon.
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

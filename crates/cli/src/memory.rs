@@ -32,7 +32,7 @@ impl MemoryArgs {
             return Err(usage(format!("--memory {size} is too little: give a size such as 2GiB")));
         }
         let bytes = usize::try_from(size.as_u64()).unwrap_or(usize::MAX);
-        perjury_spill::start(bytes, &perjury_spill::folder())
+        perjury_platform::spill::start(bytes, &perjury_platform::spill::folder())
             .map_err(|error| usage(format!("--memory {size}: {error}")))
     }
 

@@ -108,7 +108,7 @@ pub(crate) fn explain(report: &Report, history: &History) -> Result<()> {
     let rule = "─".repeat(style::COLUMNS);
     write(&format!(
         "{}{}{rule}",
-        perjury_checker::explain(report, history),
+        perjury_render::explain(report, history, perjury_checker::exercised),
         render::figures(report)
     ))
 }

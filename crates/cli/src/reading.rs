@@ -44,7 +44,7 @@ impl ReadingArgs {
         reading.patterns.clone_from(&self.pattern);
         reading.columns.clone_from(&self.column);
         reading.roles.clone_from(&self.role);
-        reading.threads = perjury_intake::cores();
+        reading.threads = perjury_formats::cores();
         reading.time_unit = self.time_unit;
         reading.sub_via.clone_from(&options.sub_via);
         reading.whole_values = options.assumed().get(&Claim::WholeValues) == Some(&true);
@@ -107,7 +107,7 @@ impl SidesArgs {
         promised.order = has(Promise::Order);
         let sides = [(&self.sent[..], &id(&self.sent_id)), (&received[..], &id(&self.received_id))];
         let promised = (!self.promise.is_empty()).then_some(promised);
-        let history = perjury_intake::read_sides(sides, promised, reading, &std::env::temp_dir());
+        let history = perjury_formats::read_sides(sides, promised, reading, &std::env::temp_dir());
         history.map(Some).map_err(|error| usage(error.to_string()))
     }
 }

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { adviceOf, isUpstream, upstreamName } from "./upstream";
 
 it("links every bug that Perjury cites", () => {
-  const catalogue = readFileSync("../crates/report/src/catalogue/published.rs", "utf8");
+  const catalogue = readFileSync("../crates/core/report/src/catalogue/published.rs", "utf8");
   const links = catalogue.match(/(?<=link: ")[^"]+/g) ?? [];
   expect(links).not.toEqual([]);
   for (const address of links)

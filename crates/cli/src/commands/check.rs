@@ -21,9 +21,9 @@ use chrono::FixedOffset;
 use keep::{Kept, keep, not_kept};
 use nix::sys::resource::{Resource, setrlimit};
 use perjury_checker::{Options, Report, TIME_UNIT_UNKNOWN, damaged_records};
+use perjury_formats::Pieces;
 use perjury_history::formats::Reading;
 use perjury_history::{Claim, Header, History};
-use perjury_intake::Pieces;
 use perjury_privacy::Audience;
 use perjury_run::{
     CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
@@ -361,7 +361,7 @@ fn in_shards(
     }
     let run = args.save.then(|| to_save(&args.paths[0])).transpose()?;
     let checked = args.memory.within(|| {
-        let file = perjury_spill::file_in(&perjury_spill::folder())
+        let file = perjury_platform::spill::file_in(&perjury_platform::spill::folder())
             .map_err(|error| usage(error.to_string()))?;
         let Some(projected) = disk::project(&pieces, file, (config, means), quiet)? else {
             return args.memory.begin_again().map(|()| None);
@@ -521,13 +521,13 @@ fn save(run: &RunDir, extras: usize, report: &Report) -> Result<()> {
 /// Reads the history from object storage, if that is where it is.
 #[cfg(feature = "buckets")]
 fn from_bucket(paths: &[PathBuf], reading: &Reading) -> Result<Option<History>> {
-    let Some(url) = paths.iter().find_map(|path| perjury_bucket::as_url(path)) else {
+    let Some(url) = paths.iter().find_map(|path| crate::bucket::as_url(path)) else {
         return Ok(None);
     };
     if paths.len() > 1 {
         return Err(usage("give only one URL: the URL of the directory that holds all the files"));
     }
-    let history = perjury_bucket::read(url, reading, &std::env::temp_dir());
+    let history = crate::bucket::read(url, reading, &std::env::temp_dir());
     history.map(Some).map_err(|error| usage(error.to_string()))
 }
 
@@ -560,7 +560,7 @@ pub(crate) fn read_local(
         && path == Path::new("-")
     {
         let stdin = std::io::stdin().lock();
-        let history = perjury_intake::read_stream(stdin, "standard input", reading, &scratch);
+        let history = perjury_formats::read_stream(stdin, "standard input", reading, &scratch);
         return Ok((history.map_err(|e| usage(e.to_string()))?, path.clone()));
     }
     for path in paths {
@@ -572,5 +572,5 @@ pub(crate) fn read_local(
             usage(format!("cannot read {shown}: {e}; give a history file or a run directory{hint}"))
         })?;
     }
-    perjury_intake::read(paths, reading, &scratch).map_err(|e| usage(e.to_string()))
+    perjury_formats::read(paths, reading, &scratch).map_err(|e| usage(e.to_string()))
 }

@@ -61,8 +61,8 @@ impl Form {
         match self {
             Form::Jsonl => jsonl::write(history, &mut out)?,
             Form::JepsenEdn => edn::write_edn(history, &mut out)?,
-            Form::Parquet => perjury_parquet::write(history, &mut out)?,
-            Form::WholeRows => perjury_parquet::write_whole_rows(history, &mut out)?,
+            Form::Parquet => perjury_formats::parquet::write(history, &mut out)?,
+            Form::WholeRows => perjury_formats::parquet::write_whole_rows(history, &mut out)?,
         }
         out.flush()
     }

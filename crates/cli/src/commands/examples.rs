@@ -26,7 +26,7 @@ const HISTORIES: &[(&str, &str)] = files!("/../../":
     "histories/unknown/last-records-given-to-nobody.log",
 );
 
-const PROGRAMS: &[(&str, &str)] = files!("/../app/":
+const PROGRAMS: &[(&str, &str)] = files!("/../record/app/":
     "examples/python/consumer.py",
     "examples/python/database.py",
     "examples/python/order.avsc",

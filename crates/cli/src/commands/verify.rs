@@ -62,7 +62,7 @@ pub(super) fn of_bundle(path: &Path) -> Result<Option<RunEvidence>> {
     let is_small =
         path.metadata().is_ok_and(|meta| meta.is_file() && meta.len() <= BUNDLE_BYTES_MAX);
     let file = is_small.then(|| fs::File::open(path)).transpose()?;
-    let Some(zip) = file.and_then(|file| perjury_intake::open_zip(file).ok()) else {
+    let Some(zip) = file.and_then(|file| perjury_formats::open_zip(file).ok()) else {
         return Ok(None);
     };
     let has =

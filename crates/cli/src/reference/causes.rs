@@ -61,7 +61,7 @@ impl Seen {
 fn recorded_example(cause: &str, recording: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(recording);
     let scratch = tempfile::tempdir().unwrap();
-    let (history, _) = perjury_intake::read(&[path], Reading::default(), scratch.path()).unwrap();
+    let (history, _) = perjury_formats::read(&[path], Reading::default(), scratch.path()).unwrap();
     let report = check(&history, &Options::default());
     let finding = report.findings.iter().find(|one| one.cause.as_deref() == Some(cause));
     let finding = finding.unwrap_or_else(|| panic!("{recording} does not prove {cause}"));

@@ -153,7 +153,8 @@ fn the_java_client_finds_a_bug_and_accuses_no_correct_cluster() {
 #[ignore = "needs Go: cargo xtask slow"]
 fn the_example_driver_follows_the_protocol() {
     let _turn = alone();
-    let driver = format!("go run -C '{}/../worker/drivers/go' .", env!("CARGO_MANIFEST_DIR"));
+    let driver =
+        format!("go run -C '{}/../record/worker/drivers/go' .", env!("CARGO_MANIFEST_DIR"));
     let tried = perjury(&["doctor", "--nodes", "1", "--client-command", &driver]);
     assert!(stdout(&tried).contains("follows the protocol for sends"), "{}", stdout(&tried));
 }

@@ -24,7 +24,7 @@ pub(super) fn archive_of(dir: &RunDir, entry: &RunEntry) -> Result<File> {
     let copy = Store::open(scratch.path())?.create_run("upload", Utc::now())?;
     copy.unpack(packed(dir, Contents::WithLogs)?)?;
     if copy.history_path().exists() {
-        let whole = perjury_intake::read_run(&dir.history_path(), "history.jsonl")?;
+        let whole = perjury_formats::read_run(&dir.history_path(), "history.jsonl")?;
         let mut file = BufWriter::new(File::create(copy.history_path())?);
         perjury_history::jsonl::write(&filter.history(&whole).unwrap_or(whole), &mut file)?;
         file.flush()?;

@@ -73,16 +73,16 @@ fn write(path: &Path, history: &History, same: Option<File>) -> std::io::Result<
 
 /// Reads a history on this machine, and opens its file again if that is all of it and in the native format.
 fn with_original(args: &Args, reading: &Reading) -> Result<(History, Option<File>)> {
-    let to_usage = |e: perjury_intake::IntakeError| usage(e.to_string());
+    let to_usage = |e: perjury_formats::IntakeError| usage(e.to_string());
     let (files, first) =
-        perjury_intake::open(&args.paths, &std::env::temp_dir()).map_err(to_usage)?;
+        perjury_formats::open(&args.paths, &std::env::temp_dir()).map_err(to_usage)?;
     let same = match files.as_slice() {
         [one] => native(&one.file)?,
         _ => None,
     };
-    let history = perjury_intake::read_files(files, reading).map_err(to_usage)?;
+    let history = perjury_formats::read_files(files, reading).map_err(to_usage)?;
     let same = same.filter(|_| history.header.part.is_none());
-    let history = perjury_intake::join_segments(history, &first, &first.display().to_string());
+    let history = perjury_formats::join_segments(history, &first, &first.display().to_string());
     Ok((history.map_err(to_usage)?, same))
 }
 

@@ -1,4 +1,4 @@
-//! The examples in `crates/app/examples`: each wrong one is caught with its cause, and each right one is valid.
+//! The examples in `crates/record/app/examples`: each wrong one is caught with its cause, and each right one is valid.
 //!
 //! `PERJURY_SWEEPS` repeats the wrong ones, and `PERJURY_TRIALS` repeats each right one until it has had so many trials.
 
@@ -17,7 +17,7 @@ const AT_LEAST_ONCE: &[&str] = &["--effects", "topic:invoices", "--promise", "at
 const EXACTLY_ONCE: &[&str] = &["--effects", "topic:invoices", "--promise", "exactly-once"];
 
 fn examples(language: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../app/examples").join(language)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../record/app/examples").join(language)
 }
 
 fn built(name: &str) -> String {

@@ -12,7 +12,7 @@ use std::process::{Command, Output, Stdio};
 const LOAD: &str = "--rate 100 -c 4 --seed 1";
 
 fn compose() -> String {
-    repository().join("crates/cluster/compose/apache-kafka.yaml").display().to_string()
+    repository().join("crates/record/cluster/compose/apache-kafka.yaml").display().to_string()
 }
 
 fn command(podman: &Podman, args: &str, schedule: &[&str]) -> Command {

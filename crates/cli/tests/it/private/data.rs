@@ -205,7 +205,7 @@ fn a_run_on_the_users_cluster_leaves_without_its_topic_and_its_brokers() {
 #[test]
 fn an_application_leaves_without_its_topics_and_its_group() {
     let mut case = Case::new();
-    let recorded = include_str!("../../../../app-checker/tests/no-flush.jsonl");
+    let recorded = include_str!("../../../../check/app-checker/tests/no-flush.jsonl");
     let named = [("orders", "<input>"), ("invoices", "<output>"), ("billing", "<group>")];
     let named = named.iter().fold(recorded.to_owned(), |all, (old, new)| all.replace(old, new));
     case.put("application.jsonl", &named);

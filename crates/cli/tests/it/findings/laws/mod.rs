@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 const SECOND: i64 = 1_000_000_000;
 const OF_EMBEDDED_CLUSTER: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../campaign/tests/recorded");
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../operate/campaign/tests/recorded");
 
 fn setting(name: &str) -> u64 {
     std::env::var(name).map_or(1, |number| number.parse().unwrap())

@@ -1,0 +1,6 @@
+//! Histories of transactions, small workloads and single objects.
+
+mod cycles;
+mod elle;
+mod levels;
+mod linear;

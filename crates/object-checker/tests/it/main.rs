@@ -1,4 +1,0 @@
-//! Histories of transactions, small workloads and single objects.
-
-mod elle;
-mod linear;
