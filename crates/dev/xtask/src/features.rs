@@ -1,5 +1,6 @@
 //! Checks that the tests of each crate use the same features of dependencies as the tests of the workspace, so that both share one build.
 
+use crate::folders::Member;
 use crate::process::{cargo, command};
 use anyhow::{Result, ensure};
 use std::collections::BTreeSet;
@@ -8,10 +9,10 @@ use std::collections::BTreeSet;
 pub(crate) const UNIFIER: &str = "perjury-test-features";
 
 /// A sentence for each dependency that the tests of one of these packages would compile a second time.
-pub(crate) fn differences(packages: &[String]) -> Result<Vec<String>> {
+pub(crate) fn differences(members: &[Member]) -> Result<Vec<String>> {
     let workspace = tree("--workspace")?;
     let mut breaches = BTreeSet::new();
-    for package in packages.iter().filter(|package| *package != UNIFIER) {
+    for Member { package, .. } in members.iter().filter(|member| member.package != UNIFIER) {
         breaches.extend(compare(&tree(&format!("--package={package}"))?, &workspace));
     }
     Ok(breaches.into_iter().collect())

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The crates between whose top-level modules no cycle of imports is allowed.
-const WITHOUT_CYCLES: [&str; 5] = ["app", "cluster", "sim", "store", "testbed"];
+const WITHOUT_CYCLES: [&str; 5] =
+    ["record/app", "record/cluster", "dev/sim", "operate/store", "record/testbed"];
 
 /// The folder of the checker's sources.
 pub(crate) const SOURCES: &str = "crates/check/checker/src";
 
 /// The modules of each layer, lowest first. A module may import from its own layer and from lower ones.
-const LAYERS: [(&str, &[&str]); 10] = [
+const LAYERS: [(&str, &[&str]); 9] = [
     (
         "the catalogue",
         &[
@@ -34,19 +35,8 @@ const LAYERS: [(&str, &[&str]); 10] = [
     ("the causes", &["causes"]),
     (
         "the checks",
-        &[
-            "check",
-            "exercised",
-            "general",
-            "guesses",
-            "judged",
-            "shrink",
-            "specified",
-            "stages",
-            "stream",
-        ],
+        &["check", "exercised", "general", "guesses", "judged", "shrink", "specified", "stream"],
     ),
-    ("the deprecated aliases", &["deprecated"]),
 ];
 
 /// The modules that may list all faults: they describe a run, or measure the time around each fault. Others ask the model a question.
@@ -148,13 +138,11 @@ fn layer(module: &str) -> Option<usize> {
     LAYERS.iter().position(|(_, modules)| modules.contains(&module))
 }
 
-/// Every path into the crate with the number of its line, one for each name of a group (`crate::{a, b::c}`). Comments, the
-/// tests at the end of a file, and the re-export that keeps a deprecated alias at its old path are left out.
+/// Every path into the crate with the number of its line, one for each name of a group (`crate::{a, b::c}`). Comments and the
+/// tests at the end of a file are left out.
 fn imports(text: &str) -> Vec<(usize, String)> {
     let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-    let is_left_out = |line: &str| {
-        line.trim_start().starts_with("//") || line.starts_with("pub use crate::deprecated::")
-    };
+    let is_left_out = |line: &str| line.trim_start().starts_with("//");
     let code: Vec<&str> =
         code.lines().map(|line| if is_left_out(line) { "" } else { line }).collect();
     let code = code.join("\n");
@@ -238,12 +226,6 @@ mod tests {
                 "crates/check/checker/src/facts/losses.rs:3: crate::rules is part of the rules, which the facts may not import"
             ]
         );
-    }
-
-    #[test]
-    fn a_deprecated_alias_may_be_exported_but_not_used() {
-        assert_eq!(of("graph/mod.rs", "pub use crate::deprecated::graph::find_kafka;\n").len(), 0);
-        assert_eq!(of("check.rs", "use crate::deprecated::graph::find_kafka;\n").len(), 1);
     }
 
     #[test]

@@ -1,13 +1,11 @@
 //! Type-checks the program for macOS on Linux, and keeps what depends on the system in one place.
 
+use crate::folders::crate_of;
 use crate::process::{cargo, command, run, sh};
 use anyhow::Result;
 use std::path::Path;
 
 const TARGET: &str = "aarch64-apple-darwin";
-
-/// The crates that may depend on the system.
-const OF_THE_PLATFORM: [&str; 2] = ["platform", "spill"];
 
 /// Stand-ins for the build scripts that would run Apple's compiler, by the `links` of their crates. Each has what its Rust code needs.
 const BUILD_SCRIPTS: [&str; 4] = [
@@ -28,16 +26,15 @@ pub(crate) fn check() -> Result<()> {
     run(check.env("SDKROOT", "/"))
 }
 
-/// Where the program's source depends on the system outside the crates that are meant for it.
+/// Where the program's source depends on the system outside the crate that is meant for it.
 pub(crate) fn breaches(file: &Path, text: &str) -> Vec<String> {
-    let parts = Vec::from_iter(file.iter().filter_map(|part| part.to_str()));
-    let ["crates", folder, "src", ..] = parts[..] else { return Vec::new() };
+    let Some((name, inside)) = crate_of(file) else { return Vec::new() };
     let is_own =
         |line: &str| ["target_os", "\"/proc/", "os::linux"].iter().any(|word| line.contains(word));
     let line = text
         .lines()
         .position(is_own)
-        .filter(|_| folder != "xtask" && !OF_THE_PLATFORM.contains(&folder));
+        .filter(|_| inside.starts_with("src") && !["platform", "xtask"].contains(&name));
     Vec::from_iter(line.map(|line| {
         format!("{}:{}: this belongs in crates/core/platform", file.display(), line + 1)
     }))

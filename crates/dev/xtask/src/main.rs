@@ -12,6 +12,7 @@ mod browser;
 mod demo;
 mod dist;
 mod features;
+mod folders;
 mod growth;
 mod image;
 mod install;

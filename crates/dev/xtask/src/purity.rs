@@ -1,28 +1,26 @@
 //! Pure crates have no I/O, no clock and no randomness but a passed seed, in their code and in their dependencies.
 
+use crate::folders::crate_of;
 use crate::process::{cargo, command};
 use anyhow::{Result, ensure};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// The folders of the pure crates.
-pub(crate) const PURE: [&str; 16] = [
+/// The names of the pure crates.
+pub(crate) const PURE: [&str; 13] = [
     "history",
-    "isolation",
-    "linear",
     "report",
-    "model",
-    "graph",
-    "object-checker",
-    "app-checker",
-    "sequences",
-    "render",
-    "spec",
-    "checker",
-    "sim",
     "secrets",
+    "app-checker",
+    "checker",
+    "linear",
+    "model",
+    "objects",
+    "sequences",
+    "spec",
     "privacy",
-    "view",
+    "render",
+    "sim",
 ];
 
 /// The crates that must not be in their dependency trees, grouped by the impurity that they bring.
@@ -41,9 +39,9 @@ const UNSEEDED: [&str; 5] = ["rand::rng", "rand::random", "ThreadRng", "SysRng",
 /// What is impure in the dependency trees of the pure crates.
 pub(crate) fn dependencies() -> Result<Vec<String>> {
     let mut breaches = BTreeSet::new();
-    for folder in PURE {
+    for name in PURE {
         // Unlike `cargo metadata`, this leaves out optional dependencies that no feature of this package turns on.
-        let package = format!("--package=perjury-{folder}");
+        let package = format!("--package=perjury-{name}");
         let args = ["tree", &package, "--edges=normal", "--prefix=depth", "--no-dedupe"];
         let output = command(&cargo(), &args).output()?;
         ensure!(output.status.success(), "cargo tree: {}", String::from_utf8_lossy(&output.stderr));
@@ -70,8 +68,10 @@ fn impurities(tree: &str) -> Vec<String> {
 
 /// What is impure in a source file; nothing for files of other crates.
 pub(crate) fn source(file: &Path, text: &str) -> Vec<String> {
-    let inside = |folder: &&str| file.strip_prefix(format!("crates/{folder}/src")).ok();
-    let Some(module) = PURE.iter().find_map(inside) else { return Vec::new() };
+    let inside = crate_of(file).filter(|(name, _)| PURE.contains(name));
+    let Some(module) = inside.and_then(|(_, path)| path.strip_prefix("src").ok()) else {
+        return Vec::new();
+    };
     let name = file.display();
     let unseeded = UNSEEDED.iter().filter(|word| text.contains(**word));
     let mut breaches: Vec<String> =
@@ -88,12 +88,12 @@ mod tests {
 
     #[test]
     fn a_clock_or_randomness_anywhere_in_the_tree_is_a_breach() {
-        let tree = "0perjury-view v0.1.0 (/a)\n1schemars v1.2.3\n2chrono v0.4.45\n1serde v1.0.1\n1uuid v1.0.0\n2getrandom v0.3.4\n";
+        let tree = "0perjury-render v0.1.0 (/a)\n1schemars v1.2.3\n2chrono v0.4.45\n1serde v1.0.1\n1uuid v1.0.0\n2getrandom v0.3.4\n";
         assert_eq!(
             impurities(tree),
             [
-                "perjury-view is pure, but depends on a clock: perjury-view → schemars → chrono",
-                "perjury-view is pure, but depends on randomness: perjury-view → uuid → getrandom",
+                "perjury-render is pure, but depends on a clock: perjury-render → schemars → chrono",
+                "perjury-render is pure, but depends on randomness: perjury-render → uuid → getrandom",
             ]
         );
     }
@@ -101,9 +101,9 @@ mod tests {
     #[test]
     fn a_seed_from_the_system_and_a_missing_lint_are_breaches() {
         let count = |file: &str, text: &str| source(Path::new(file), text).len();
-        assert_eq!(count("crates/dev/sim/src/kafka/log.rs", "let seed = rand::random();"), 1);
+        assert_eq!(count("crates/dev/sim/src/log.rs", "let seed = rand::random();"), 1);
         assert_eq!(count("crates/cli/src/main.rs", "let seed = rand::random();"), 0);
-        assert_eq!(count("crates/present/render/src/view/mod.rs", ""), 1);
-        assert_eq!(count("crates/present/render/src/view/mod.rs", LINT), 0);
+        assert_eq!(count("crates/present/render/src/lib.rs", ""), 1);
+        assert_eq!(count("crates/present/render/src/lib.rs", LINT), 0);
     }
 }

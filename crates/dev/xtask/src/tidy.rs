@@ -1,10 +1,10 @@
 //! `cargo xtask tidy`: the project's rules that no compiler checks.
 
-use crate::process::{cargo, root};
+use crate::folders::{self, Member};
+use crate::process::root;
 use crate::{features, layers, macos, purity, typed};
 use anyhow::{Context, Result, bail};
-use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -12,9 +12,6 @@ use std::process::Command;
 const LINES_MAX: usize = 600;
 /// The maximum size of a file in the golden corpus, in bytes. Anything larger should be a seed for the simulator.
 const CORPUS_BYTES_MAX: u64 = 256 * 1024;
-
-/// The additional crates that tests may depend on: for histories with a known verdict, for their columnar form, and for their tickets.
-const FOR_TESTS: [&str; 3] = ["perjury-sim", "perjury-parquet", "perjury-render"];
 
 /// The entries allowed at the top level; anything else needs a reason and a line here.
 const TOP: [&str; 16] = [
@@ -41,9 +38,11 @@ const TOP: [&str; 16] = [
 pub(crate) fn run() -> Result<()> {
     let files = tracked()?;
     let mut breaches = Vec::new();
-    breaches.extend(dependencies()?);
+    let members = folders::members()?;
+    breaches.extend(members.iter().flat_map(folders::breaches));
+    breaches.extend(features::differences(&members)?);
     breaches.extend(purity::dependencies()?);
-    breaches.extend(without_readme(&files));
+    breaches.extend(undocumented(&members, &files, &read(Path::new("crates/README.md"))?));
     breaches.extend(manifests(&files)?);
     breaches.extend(top_level(&files));
     for file in &files {
@@ -75,99 +74,18 @@ pub(crate) fn tracked() -> Result<Vec<PathBuf>> {
     Ok(files.into_iter().filter(|f| root().join(f).is_file()).collect())
 }
 
-/// Checks that our crates depend on one another as the code map says.
-fn dependencies() -> Result<Vec<String>> {
-    let output = Command::new(cargo())
-        .args(["metadata", "--format-version", "1", "--no-deps"])
-        .current_dir(root())
-        .output()?;
-    let metadata: Value =
-        serde_json::from_slice(&output.stdout).context("cargo metadata printed no JSON")?;
-    let map = code_map(&read(Path::new("crates/README.md"))?);
+/// The crates that have no README.md, or that the code map does not link to.
+fn undocumented(members: &[Member], files: &[PathBuf], map: &str) -> Vec<String> {
     let mut breaches = Vec::new();
-    let members = metadata["packages"].as_array().context("no packages")?;
-    breaches.extend(features::differences(&Vec::from_iter(
-        members.iter().filter_map(|member| Some(member["name"].as_str()?.to_owned())),
-    ))?);
-    for member in members {
-        let manifest = Path::new(member["manifest_path"].as_str().context("no manifest")?);
-        let folder = manifest.parent().and_then(Path::file_name).unwrap_or_default();
-        let folder = folder.to_string_lossy();
-        let Some(allowed) = map.get(&*folder) else {
-            breaches
-                .push(format!("the code map in crates/README.md does not name crates/{folder}"));
-            continue;
-        };
-        let all = || member["dependencies"].as_array().into_iter().flatten();
-        let known = ours(all().filter(|dependency| dependency["kind"] != "dev"));
-        breaches.extend(arrows(&folder, allowed, &known, &ours(all())));
+    for Member { path, .. } in members {
+        if !files.contains(&format!("crates/{path}/README.md").into()) {
+            breaches.push(format!("crates/{path} has no README.md"));
+        }
+        if !map.contains(&format!("]({path}/README.md)")) {
+            breaches.push(format!("the code map in crates/README.md does not name crates/{path}"));
+        }
     }
-    Ok(breaches)
-}
-
-/// The crates that have no README.md.
-fn without_readme(files: &[PathBuf]) -> Vec<String> {
-    let manifests = files.iter().filter(|file| file.ends_with("Cargo.toml"));
-    manifests
-        .filter_map(|manifest| manifest.parent())
-        .filter(|folder| folder.parent() == Some(Path::new("crates")))
-        .filter(|folder| !files.contains(&folder.join("README.md")))
-        .map(|folder| format!("{} has no README.md", folder.display()))
-        .collect()
-}
-
-/// The package that lives in a folder of `crates`.
-fn package(folder: &str) -> String {
-    match folder {
-        "cli" => "perjury".to_owned(),
-        "xtask" => "xtask".to_owned(),
-        folder => format!("perjury-{folder}"),
-    }
-}
-
-/// Our own packages among these dependencies.
-fn ours<'m>(dependencies: impl Iterator<Item = &'m Value>) -> BTreeSet<String> {
-    let names = dependencies.filter_map(|dependency| dependency["name"].as_str());
-    let is_ours = |name: &&str| name.starts_with("perjury") && *name != features::UNIFIER;
-    names.filter(is_ours).map(ToString::to_string).collect()
-}
-
-/// The code map: each folder of `crates` with the packages on which it may depend, `None` where that is all of them.
-fn code_map(readme: &str) -> BTreeMap<String, Option<BTreeSet<String>>> {
-    let rows = readme.lines().filter_map(|line| {
-        let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-        let [_, folder, _, depends, _] = cells[..] else { return None };
-        let folder = folder.strip_prefix("`crates/")?.strip_suffix('`')?;
-        let depends = match depends {
-            "all" => None,
-            "–" => Some(BTreeSet::new()),
-            names => Some(names.split(',').map(|n| package(n.trim())).collect()),
-        };
-        Some((folder.to_owned(), depends))
-    });
-    rows.collect()
-}
-
-/// Where the manifest of a crate and the code map differ, in either direction. Tests may also use [`FOR_TESTS`].
-fn arrows(
-    folder: &str,
-    allowed: &Option<BTreeSet<String>>,
-    known: &BTreeSet<String>,
-    with_tests: &BTreeSet<String>,
-) -> Vec<String> {
-    let Some(allowed) = allowed else { return Vec::new() };
-    let too_much =
-        known.difference(allowed).map(|d| format!("crates/{folder} may not depend on {d}"));
-    let has_histories = folder == "history" || allowed.contains("perjury-history");
-    let in_tests = with_tests
-        .difference(known)
-        .filter(|d| !(allowed.contains(*d) || has_histories && FOR_TESTS.contains(&d.as_str())));
-    let in_tests = in_tests.map(|d| format!("tests of crates/{folder} may not depend on {d}"));
-    let stale = allowed.difference(known);
-    let stale = stale.map(|d| {
-        format!("the code map says that crates/{folder} depends on {d}, which it does not")
-    });
-    too_much.chain(in_tests).chain(stale).collect()
+    breaches
 }
 
 fn manifests(files: &[PathBuf]) -> Result<Vec<String>> {
@@ -273,25 +191,29 @@ fn read(file: &Path) -> Result<String> {
 mod tests {
     use super::*;
 
-    fn set(names: &[&str]) -> BTreeSet<String> {
-        names.iter().map(ToString::to_string).collect()
-    }
-
     fn paths(names: &[&str]) -> Vec<PathBuf> {
         names.iter().map(PathBuf::from).collect()
     }
 
     #[test]
-    fn a_crate_without_a_readme_is_a_breach() {
+    fn a_crate_without_a_readme_or_a_place_in_the_map_is_a_breach() {
+        let members = ["core/a", "core/b", "core/c"].map(|path| Member {
+            package: String::new(),
+            path: path.into(),
+            dependencies: Vec::new(),
+        });
         let files = paths(&[
-            "Cargo.toml",
-            "crates/a/Cargo.toml",
-            "crates/a/README.md",
-            "crates/a/benches/others/Cargo.toml",
-            "crates/b/Cargo.toml",
-            "crates/b/python/README.md",
+            "crates/core/a/README.md",
+            "crates/core/b/python/README.md",
+            "crates/core/c/README.md",
         ]);
-        assert_eq!(without_readme(&files), ["crates/b has no README.md"]);
+        assert_eq!(
+            undocumented(&members, &files, "[a](core/a/README.md) [b](core/b/README.md)"),
+            [
+                "crates/core/b has no README.md",
+                "the code map in crates/README.md does not name crates/core/c"
+            ]
+        );
     }
 
     #[test]
@@ -317,39 +239,5 @@ mod tests {
         assert_eq!(count("crates/operate/run/src/a.rs", 0, concat!("#[ig", "nore]")), 1);
         assert_eq!(count("crates/operate/run/src/a.rs", 0, "#[ignore = \"needs java\"]"), 0);
         assert_eq!(count("web/package-lock.json", 0, "\"resolved\": \"https://a.example\""), 1);
-    }
-
-    #[test]
-    fn the_code_map_is_read_from_its_table() {
-        let map = code_map(
-            "| crate | what it is | may depend on |\n|---|---|---|\n| `crates/core/history` | rows | – |\n\
-             | `crates/present/render/src/view` | windows | history, store |\n| `crates/cli` | all of it | all |\n| `web/` | pages | |\n",
-        );
-        assert_eq!(map.keys().collect::<Vec<_>>(), ["cli", "history", "view"]);
-        assert_eq!(map["history"], Some(set(&[])));
-        assert_eq!(map["view"], Some(set(&["perjury-history", "perjury-store"])));
-        assert_eq!(map["cli"], None);
-    }
-
-    #[test]
-    fn a_map_that_says_less_or_more_than_the_manifest_is_a_breach() {
-        let allowed = Some(set(&["perjury-history", "perjury-store"]));
-        let known = set(&["perjury-history", "perjury-worker"]);
-        let with_tests =
-            set(&["perjury-history", "perjury-worker", "perjury-sim", "perjury-cluster"]);
-        assert_eq!(
-            arrows("view", &allowed, &known, &with_tests),
-            [
-                "crates/present/render/src/view may not depend on perjury-worker",
-                "tests of crates/present/render/src/view may not depend on perjury-cluster",
-                "the code map says that crates/present/render/src/view depends on perjury-store, which it does not",
-            ]
-        );
-        let none = Some(set(&[]));
-        assert_eq!(
-            arrows("secrets", &none, &set(&[]), &set(&["perjury-sim"])),
-            ["tests of crates/core/secrets may not depend on perjury-sim"]
-        );
-        assert_eq!(arrows("cli", &None, &known, &with_tests), Vec::<String>::new());
     }
 }

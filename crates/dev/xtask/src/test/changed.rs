@@ -1,10 +1,11 @@
 //! What a change can affect: the tests of its crate and of those that depend on it, and clusters, the browser and Python only if their
 //! own code changed. Recorded runs stand in for clusters in the checker's tests. A file that no rule names affects everything.
 
-use crate::process::{cargo, command};
+use crate::folders::{self, Member, crate_of};
+use crate::process::command;
 use anyhow::{Context, Result, ensure};
-use serde_json::Value;
 use std::collections::BTreeSet;
+use std::path::Path;
 
 /// The beginnings of the names of the program's tests that spend their time on clusters.
 const ON_CLUSTERS: &str = "\
@@ -13,17 +14,11 @@ const ON_CLUSTERS: &str = "\
     manual::getting_started manual::test_my_cluster manual::run_a_campaign manual::run_in_ci";
 
 /// The crates that only read, judge or show what was recorded.
-const AFTER_RECORDING: &str = "bucket checker evidence graph intake isolation linear model object-checker pages privacy render report server sim spec spill view";
+const AFTER_RECORDING: &str =
+    "checker evidence formats linear model objects pages privacy render report server sim spec";
 
 /// The files among the workloads that all runs share.
 const OF_EVERY_RUN: [&str; 3] = ["mod.rs", "final_reads.rs", "observers.rs"];
-
-/// One crate depends on another. Both are named by their folders.
-pub(super) struct Dependency {
-    of: String,
-    on: String,
-    only_in_tests: bool,
-}
 
 /// A part of the suite besides Rust's tests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,10 +45,16 @@ impl Selection {
         Selection { is_everything: true, ..Selection::default() }
     }
 
-    pub(super) fn of(files: &[String], dependencies: &[Dependency]) -> Selection {
+    pub(super) fn of(files: &[String], members: &[Member]) -> Selection {
         let mut selection = Selection::default();
         for file in files {
-            selection.add(&Vec::from_iter(file.split('/')), dependencies);
+            match crate_of(Path::new(file)) {
+                Some((name, inside)) => {
+                    let inside = Vec::from_iter(inside.iter().filter_map(|part| part.to_str()));
+                    selection.add_of_crate(name, &inside, members);
+                }
+                None => selection.add(&Vec::from_iter(file.split('/')), members),
+            }
         }
         selection
     }
@@ -73,7 +74,7 @@ impl Selection {
             || self.on_clusters.iter().any(|start| name.starts_with(start))
     }
 
-    fn add(&mut self, path: &[&str], dependencies: &[Dependency]) {
+    fn add(&mut self, path: &[&str], members: &[Member]) {
         match path {
             ["README.md"] => self.add_on_clusters(&["manual::readme"]),
             ["web", "manual", .., page] => {
@@ -88,29 +89,36 @@ impl Selection {
                 self.parts.extend([Part::Web, Part::Browser]);
                 self.crates.extend(["evidence", "server"].map(String::from));
             }
-            ["crates", "cli", "python", ..] => self.parts.extend([Part::Python]),
-            ["crates", "app", "examples", ..] => self.parts.extend([Part::Examples, Part::Python]),
-            // The program's tests follow its links, and a crate may include it in its documentation.
-            [.., "README.md"] => {
-                self.parts.insert(Part::Documentation);
-                self.add_on_clusters(&[]);
-            }
-            ["histories", ..] => self.add_dependents("history", dependencies),
-            ["crates", "cli", "tests", "it", module, ..]
-                if !["support", "main.rs"].contains(module) =>
-            {
-                self.add_on_clusters(&[&format!("{}::", module.trim_end_matches(".rs"))]);
-            }
-            ["crates", "cli", "tests", ..] => self.add_on_clusters(&[""]),
-            ["crates", folder, "tests" | "benches" | "examples", ..] => {
-                self.crates.insert((*folder).to_owned());
-            }
-            ["crates", folder, inside @ ..] if *folder != "xtask" => {
-                self.add_dependents(folder, dependencies);
-                self.add_source(folder, inside);
-            }
+            [.., "README.md"] => self.add_readme(),
+            ["histories", ..] => self.add_dependents("history", members),
             _ => self.is_everything = true,
         }
+    }
+
+    fn add_of_crate(&mut self, name: &str, inside: &[&str], members: &[Member]) {
+        match (name, inside) {
+            ("cli", ["python", ..]) => self.parts.extend([Part::Python]),
+            ("app", ["examples", ..]) => self.parts.extend([Part::Examples, Part::Python]),
+            (_, [.., "README.md"]) => self.add_readme(),
+            ("cli", ["tests", "it", module, ..]) if !["support", "main.rs"].contains(module) => {
+                self.add_on_clusters(&[&format!("{}::", module.trim_end_matches(".rs"))]);
+            }
+            ("cli", ["tests", ..]) => self.add_on_clusters(&[""]),
+            (_, ["tests" | "benches" | "examples", ..]) => {
+                self.crates.insert(name.to_owned());
+            }
+            ("xtask", _) => self.is_everything = true,
+            _ => {
+                self.add_dependents(name, members);
+                self.add_source(name, inside);
+            }
+        }
+    }
+
+    /// The program's tests follow its links, and a crate may include it in its documentation.
+    fn add_readme(&mut self) {
+        self.parts.insert(Part::Documentation);
+        self.add_on_clusters(&[]);
     }
 
     fn add_source(&mut self, folder: &str, inside: &[&str]) {
@@ -127,8 +135,10 @@ impl Selection {
             _ => &[""],
         });
         self.parts.extend(match (folder, inside) {
-            ("server" | "view" | "evidence" | "pages", _) => Some(Part::Browser),
-            ("cli", _) | ("checker", ["src", "stages", ..]) => Some(Part::Python),
+            ("server" | "evidence" | "pages", _) | ("render", ["src", "view", ..]) => {
+                Some(Part::Browser)
+            }
+            ("cli", _) => Some(Part::Python),
             _ => None,
         });
     }
@@ -139,13 +149,18 @@ impl Selection {
         self.on_clusters.extend(starts.iter().map(ToString::to_string));
     }
 
-    fn add_dependents(&mut self, folder: &str, dependencies: &[Dependency]) {
+    fn add_dependents(&mut self, folder: &str, members: &[Member]) {
         self.crates.insert(folder.to_owned());
-        for user in dependencies.iter().filter(|dependency| dependency.on == folder) {
-            if user.only_in_tests {
-                self.crates.insert(user.of.clone());
-            } else {
-                self.add_dependents(&user.of, dependencies);
+        for member in members {
+            let user = folders::name(&member.path);
+            for dependency in
+                member.dependencies.iter().filter(|on| folders::name(&on.path) == folder)
+            {
+                if dependency.only_in_tests {
+                    self.crates.insert(user.to_owned());
+                } else {
+                    self.add_dependents(user, members);
+                }
             }
         }
     }
@@ -172,33 +187,12 @@ pub(super) fn files(since: &str) -> Result<Vec<String>> {
     Ok((changed + &new).split_terminator('\0').map(str::to_owned).collect())
 }
 
-/// How the crates of the workspace depend on each other.
-pub(super) fn dependencies() -> Result<Vec<Dependency>> {
-    let metadata: Value = serde_json::from_str(&printed(
-        &cargo(),
-        &["metadata", "--format-version=1", "--no-deps"],
-    )?)?;
-    let one = |package: &Value, dependency: &Value| {
-        Some(Dependency {
-            of: package["manifest_path"].as_str()?.rsplit('/').nth(1)?.to_owned(),
-            on: dependency["path"].as_str()?.rsplit('/').next()?.to_owned(),
-            only_in_tests: dependency["kind"] == "dev",
-        })
-    };
-    let mut all = Vec::new();
-    for package in metadata["packages"].as_array().context("cargo lists no packages")? {
-        let listed = package["dependencies"].as_array().into_iter().flatten();
-        all.extend(listed.filter_map(|dependency| one(package, dependency)));
-    }
-    Ok(all)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn after(file: &str) -> Selection {
-        Selection::of(&[file.to_owned()], &dependencies().unwrap())
+        Selection::of(&[file.to_owned()], &folders::members().unwrap())
     }
 
     #[test]

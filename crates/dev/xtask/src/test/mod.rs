@@ -9,7 +9,7 @@ pub(crate) use long::Check;
 
 use crate::process::{at_low_priority, cargo, java, run as step, sh, target};
 use crate::web::{self, npm};
-use crate::{browser, lint, tidy, wheel};
+use crate::{browser, folders, lint, tidy, wheel};
 use anyhow::{Result, ensure};
 use changed::{Part, Selection};
 use nix::sys::wait::{WaitPidFlag, waitpid};
@@ -58,7 +58,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
                 "nothing has changed since {since}: name an earlier commit, as in --changed HEAD~1"
             );
             println!("changed: {}", files.join(" "));
-            Selection::of(&files, &changed::dependencies()?)
+            Selection::of(&files, &folders::members()?)
         }
     };
     let suite = Suite { args, selection, steps: Steps::new() };
@@ -129,7 +129,7 @@ impl Suite<'_> {
     /// What only computes or installs runs beside the tests that wait, at a low priority.
     fn with(&self, built: &[Program]) {
         let (steps, perjury) = (&self.steps, &target("debug").join("perjury"));
-        let selected = || built.iter().filter(|one| self.selection.has_crate(&one.folder));
+        let selected = || built.iter().filter(|one| self.selection.has_crate(&one.of));
         std::thread::scope(|scope| {
             at_low_priority(scope, || {
                 selected().filter(|one| one.computes()).for_each(|one| self.rust(one));

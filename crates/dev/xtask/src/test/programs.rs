@@ -1,11 +1,11 @@
 //! Rust's test programs: one build of all, and a way to run each.
 
 use super::steps::Tests;
-use crate::process::{Errors, HUGE_PAGES, cargo, command, lines, openssl, root, run as step};
+use crate::process::{Errors, HUGE_PAGES, cargo, command, lines, openssl, run as step};
 use crate::purity::PURE;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The name of the tests that run `perjury` itself.
@@ -13,8 +13,9 @@ pub(super) const OF_THE_PROGRAM: &str = "cli/it";
 
 /// A compiled test program.
 pub(super) struct Program {
-    /// Its crate's folder.
-    pub(super) folder: String,
+    /// Its crate's name, such as `checker`.
+    pub(super) of: String,
+    folder: PathBuf,
     /// Such as `checker/it`, or `checker` for unit tests.
     pub(super) name: String,
     path: String,
@@ -76,27 +77,29 @@ impl Program {
         let message: Value = serde_json::from_str(message).ok()?;
         let path = message["executable"].as_str().filter(|_| message["profile"]["test"] == true)?;
         let manifest = Path::new(message["manifest_path"].as_str()?);
-        let folder = manifest.parent()?.file_name()?.to_str()?.to_owned();
+        let folder = manifest.parent()?.to_owned();
+        let of = folder.file_name()?.to_str()?.to_owned();
         let name = match message["target"]["kind"][0].as_str()? {
             "bench" | "example" => return None,
-            "test" => format!("{folder}/{}", message["target"]["name"].as_str()?),
-            _ => folder.clone(),
+            "test" => format!("{of}/{}", message["target"]["name"].as_str()?),
+            _ => of.clone(),
         };
-        Some(Program { folder, name, path: path.to_owned() })
+        Some(Program { of, folder, name, path: path.to_owned() })
     }
 
     /// Whether it only computes. The others mostly wait.
     pub(super) fn computes(&self) -> bool {
-        PURE.contains(&self.folder.as_str()) || self.folder == "evidence"
+        PURE.contains(&self.of.as_str()) || self.of == "evidence"
     }
 
     /// Its command line, behind the words of a program that starts it, such as `unshare`.
     pub(super) fn command(&self, behind: &[&str]) -> Command {
         let words = [behind, &[&self.path, "-Zunstable-options", "--report-time"]].concat();
-        let (mut test, folder) =
-            (command(words[0], &words[1..]), root().join("crates").join(&self.folder));
+        let mut test = command(words[0], &words[1..]);
         // The harness prints the time of each test only if it may use unstable options.
-        test.env("RUSTC_BOOTSTRAP", "1").env("CARGO_MANIFEST_DIR", &folder).current_dir(folder);
+        test.env("RUSTC_BOOTSTRAP", "1")
+            .env("CARGO_MANIFEST_DIR", &self.folder)
+            .current_dir(&self.folder);
         test
     }
 
