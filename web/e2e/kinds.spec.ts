@@ -331,6 +331,16 @@ const PUBLISHED: Report = {
       sentence: "An aborted record was read.",
       ops: [3],
       harm: {
+        cases: { G1a: 1 },
+        records_lost: 0,
+        records_duplicated: 0,
+        deleted_keys_returned: 0,
+        inputs_processed_twice: 0,
+        aborted_records_read: 0,
+        aborted_transactions_read: 0,
+        partial_transactions: 0,
+        groups_stuck: 0,
+        published: true,
         at_fault: { party: "client", library: "KafkaJS 2.2.4", evidence: "its requests show it" },
         segments: [
           { key: "orders-1", brokers: [1, 2], lines: [BATCH, BATCH] },

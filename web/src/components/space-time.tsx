@@ -1,10 +1,9 @@
 // Why it happened, as a picture: who did what in which order, and the same in sentences.
 
-import type { Finding } from "../api/types";
+import type { Dump, Finding } from "../api/types";
 import { clock } from "../lib/format";
 import { diagramOf } from "../lib/proof/chain";
 import { labelOf, layout, LINE, type PlacedEvent, type Point, type Words } from "../lib/proof/space-time";
-import type { Segment } from "../lib/report";
 import { save, svgFile } from "../lib/save";
 import { printing } from "../lib/state";
 import { useWidth } from "../lib/use-width";
@@ -16,7 +15,7 @@ const PAPER = 720;
 
 interface Props {
   finding: Finding;
-  segments?: Segment[] | undefined;
+  segments?: Dump[] | undefined;
   /** Whether this is the page of its run, where operations can be opened. */
   links?: boolean;
 }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { ChainLink, Report } from "../api/types";
+import type { ChainLink, Harm, Report } from "../api/types";
 import { factsOf } from "./facts";
 
 const coverage = {
@@ -113,7 +113,8 @@ it("says of a valid run how much it proves, and of an unknown one that it proves
 });
 
 it("counts the aborted records that were read, and not their reads", () => {
-  const examples = [{ sentence: "", ops: [7], harm: { aborted_records_read: 33, records_duplicated: 0 } }];
+  const harm = { aborted_records_read: 33, records_duplicated: 0 } as Harm;
+  const examples = [{ sentence: "", ops: [7], harm }];
   const common = { count: 165, violations: 165, judgement: "violation" } as const;
   const anomalies = { G1a: { ...common, rule: "", title: "", analysis: "", examples } };
   const facts = factsOf(report({ verdict: "invalid", headline: "", anomalies }));

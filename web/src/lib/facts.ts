@@ -112,10 +112,10 @@ function extent(report: Report): Fact {
   // An older report has no ledger.
   const { lost, acknowledged } = ledger ?? { lost: confidence?.lost ?? 0, acknowledged: counts.acknowledged };
   const note = (keys: { key: string }[] = []) => [where(keys), clauses(report).also].filter(Boolean).join(" · ");
-  const harm = worst?.examples[0]?.["harm"] as Record<string, number | undefined> | undefined;
+  const harm = worst?.examples[0]?.harm;
   if (lost > 0) {
     const value =
-      harm?.["deleted_keys_returned"] === lost
+      harm?.deleted_keys_returned === lost
         ? `${plural(lost, "deleted key")} came back`
         : `${integer(lost)} of ${plural(acknowledged, "record")} lost`;
     return { name: "Extent", value, note: note(ledger?.partitions.filter((p) => p.lost > 0)) };

@@ -1,6 +1,6 @@
 // What pages derive from a report besides its fields.
 
-import type { Anomaly, Example, Finding, Judgement, Json, Report, RunSummary } from "../api/types";
+import type { Anomaly, Example, Finding, Harm, Judgement, Json, Report, RunSummary } from "../api/types";
 import { capital, plural, stopped } from "./format";
 import { harmOf, offsetsText } from "./ledger";
 
@@ -74,29 +74,14 @@ export const provedFirst = (report: Report): Finding | undefined =>
 /** The cases of a finding's own anomaly, which other findings may share. */
 export function casesOf(report: Report, signature: string, name: string): Anomaly | undefined {
   const whole = report.anomalies[name];
-  if (!whole?.examples.some((e) => "finding" in e)) return whole;
-  const examples = whole.examples.filter((e) => e["finding"] === signature);
-  const harm = examples[0]?.["harm"] as Pick<Anomaly, "places"> | undefined;
-  return { ...whole, examples, places: harm?.places ?? [] };
+  if (!whole?.examples.some((e) => e.finding !== undefined)) return whole;
+  const examples = whole.examples.filter((e) => e.finding === signature);
+  return { ...whole, examples, places: examples[0]?.harm?.places ?? [] };
 }
 
-/** The batches of a topic-partition as kafka-dump-log prints them, on a set of replicas that agree. */
-export interface Segment {
-  key: string;
-  brokers: number[];
-  lines: string[];
-}
-
-interface Testimony {
-  at_fault?: { party: string | null; probably?: string; library: string; evidence: string };
-  segments?: Segment[];
-  /** When the first operations of all its violations began. */
-  periods?: [from: number, to: number][];
-}
-
-/** What the captured traffic and the brokers' disks say about a finding. Its first example carries that. */
-export function testimonyOf(report: Report, { signature, anomaly }: Finding): Testimony {
-  return (casesOf(report, signature, anomaly)?.examples[0]?.["harm"] as Testimony | undefined) ?? {};
+/** What a finding did, and what the captured traffic and the brokers' disks say about it. Its first example carries that. */
+export function testimonyOf(report: Report, { signature, anomaly }: Finding): Partial<Harm> {
+  return casesOf(report, signature, anomaly)?.examples[0]?.harm ?? {};
 }
 
 const EXAMPLE_FIELDS = new Set(["sentence", "key", "offset", "value", "ops", "fault", "harm"]);

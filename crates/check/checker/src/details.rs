@@ -75,8 +75,3 @@ pub(crate) fn values(example: &Example) -> Option<Vec<Scalar>> {
 pub(crate) fn skipped(example: &Example) -> Option<u32> {
     u32::try_from(example.more.get("delta")?.as_i64()?.checked_sub(1)?).ok()
 }
-
-/// The error that a broker logged at the time of a crash or a stall.
-pub(crate) fn logged(example: &Example) -> Option<&str> {
-    example.more.get(perjury_report::harm::LOGGED)?.as_str()
-}

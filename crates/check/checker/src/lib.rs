@@ -103,7 +103,7 @@ pub use guesses::TIME_UNIT_UNKNOWN;
 pub use judged::CheckArguments;
 pub use options::{Budgets, Contract, Model, Options};
 pub use perjury_linear::{Budget, Exhausted, Limits};
-pub use perjury_report::{FormerGlossaryFields, finding, ledger, report};
+pub use perjury_report::{finding, ledger, report};
 pub use perjury_spec::Decision;
 pub use report::{Calibrated, Judgement, ReasonDetail, Report, Verdict};
 pub use rules::promises;

@@ -197,10 +197,8 @@ fn example(history: &History, object: &ObjectOutcome, violation: &Violation) -> 
     Example {
         sentence,
         key: object.key.as_ref().map(ToString::to_string),
-        offset: None,
-        value: None,
         ops: refs.map(|op| op.ret.unwrap_or(op.invoke)).collect(),
-        fault: None,
         more,
+        ..Example::default()
     }
 }

@@ -137,10 +137,9 @@ fn transaction_example(example: GeneralExample) -> Example {
     Example {
         sentence: example.sentence,
         key: example.key,
-        offset: None,
         value: example.value.map(Into::into),
         ops: example.ops,
-        fault: None,
         more,
+        ..Example::default()
     }
 }

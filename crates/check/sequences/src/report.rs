@@ -13,11 +13,11 @@ use perjury_report::catalogue::published::{Published, System};
 use perjury_report::catalogue::sequences::*;
 use perjury_report::catalogue::{self, Entry, Rules};
 use perjury_report::finding::{Finding, Link, Step as LinkStep};
-use perjury_report::harm::{FINDING, HARM, Harm};
+use perjury_report::harm::Harm;
 use perjury_report::party::{AtFault, Party};
 use perjury_report::report::*;
 use perjury_report::words::{self, capital, counted};
-use serde_json::{Map, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A run with fewer sequences that ran to their end shows too little.
@@ -189,13 +189,12 @@ impl<'r> Defect<'r> {
             line: None,
         };
         let chain = self.exchanges.iter().map(link).collect();
+        let why = format!("{}.", capital(&self.title()));
+        let evidence = "Perjury talked to it directly, without a client library";
         Finding {
+            signature: self.signature(),
             chain,
-            ..finding(
-                self.mismatch.anomaly,
-                self.signature(),
-                format!("{}.", capital(&self.title())),
-            )
+            ..finding(self.mismatch.anomaly, why, evidence, self.published)
         }
     }
 
@@ -210,14 +209,8 @@ impl<'r> Defect<'r> {
             let expected = (at + 1 == count).then(|| expected.to_string());
             json!({"request": one.step.to_string(), "answer": one.step.api().map(|_| one.answer.to_string()), "expected": expected})
         };
-        let mut example = example(
-            self.mismatch.anomaly,
-            &self.signature(),
-            sentence,
-            "Perjury talked to it directly, without a client library",
-            self.published,
-        );
-        example.ops = self.exchanges.iter().map(|one| one.rows[1] as u64).collect();
+        let ops = self.exchanges.iter().map(|one| one.rows[1] as u64).collect();
+        let mut example = Example { sentence, ops, ..Example::default() };
         example.more.insert("sequence".into(), json!(self.number));
         example
             .more
@@ -230,32 +223,7 @@ impl<'r> Defect<'r> {
     }
 }
 
-fn finding(entry: &Entry, signature: String, why: String) -> Finding {
-    let (explains, cause, fault, missing, chain, nodes, diagram) = Default::default();
-    let (anomaly, judgement) = (entry.name.to_owned(), Judgement::Violation);
-    Finding {
-        signature,
-        anomaly,
-        judgement,
-        count: 1,
-        explains,
-        cause,
-        why,
-        fault,
-        missing,
-        chain,
-        nodes,
-        diagram,
-    }
-}
-
-fn example(
-    entry: &Entry,
-    signature: &str,
-    sentence: String,
-    evidence: &str,
-    published: Option<Published>,
-) -> Example {
+fn finding(entry: &Entry, why: String, evidence: &str, published: Option<Published>) -> Finding {
     let at_fault = AtFault {
         party: Some(Party::Broker),
         probably: None,
@@ -264,14 +232,15 @@ fn example(
     };
     let harm = Harm {
         cases: [(entry.name.to_owned(), 1)].into(),
-        at_fault: Some(at_fault),
         published: published.is_some(),
         published_as: published.map(|bug| bug.cause.to_owned()),
         ..Harm::default()
     };
-    let more =
-        Map::from_iter([(FINDING.to_owned(), json!(signature)), (HARM.to_owned(), json!(harm))]);
-    Example { sentence, key: None, offset: None, value: None, ops: Vec::new(), fault: None, more }
+    Finding {
+        harm: Some(harm),
+        at_fault: Some(at_fault),
+        ..Finding::new(entry.name, Judgement::Violation, 1, why)
+    }
 }
 
 fn add(report: &mut Report, entry: &Entry, finding: Finding, example: Example) {
@@ -287,7 +256,8 @@ fn add(report: &mut Report, entry: &Entry, finding: Finding, example: Example) {
         harmless: false,
     });
     (anomaly.count, anomaly.violations) = (anomaly.count + 1, anomaly.violations + 1);
-    anomaly.examples.push(example);
+    let owner = Owner::Finding(finding.signature.clone());
+    anomaly.examples.push(Example { finding: Some(owner), ..example });
     report.analyses.insert(entry.name.to_owned(), Verdict::Invalid);
     report.findings.push(finding);
 }
@@ -313,19 +283,9 @@ fn defects<'r>(recording: &'r Recording, system: System<'_>) -> Vec<Defect<'r>> 
 
 fn add_crash(report: &mut Report, Crash { row, node }: &Crash) {
     let sentence = format!("Broker {node} ended while it got only legal requests.");
-    let example = example(
-        &BROKER_CRASH,
-        BROKER_CRASH.name,
-        sentence.clone(),
-        "no client has a part in it",
-        None,
-    );
-    add(
-        report,
-        &BROKER_CRASH,
-        finding(&BROKER_CRASH, BROKER_CRASH.name.into(), sentence),
-        Example { ops: vec![*row as u64], ..example },
-    );
+    let finding = finding(&BROKER_CRASH, sentence.clone(), "no client has a part in it", None);
+    let example = Example { sentence, ops: vec![*row as u64], ..Example::default() };
+    add(report, &BROKER_CRASH, finding, example);
 }
 
 fn reasons(recording: &Recording, explored: &Explored) -> Vec<ReasonDetail> {

@@ -20,7 +20,7 @@ use perjury_checker::{Judgement, Report, Verdict};
 use perjury_report::catalogue;
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::harm::{self, Harm};
-use perjury_report::party::{AtFault, Party};
+use perjury_report::party::Party;
 use perjury_report::phrases;
 use std::path::Path;
 
@@ -151,7 +151,7 @@ fn answer(report: &Report) -> Vec<Entry> {
 fn report_to(report: &Report) -> Option<Entry> {
     let has_remedy = report.answer.as_ref().is_some_and(|answer| answer.remedy.is_some());
     let worst = report.findings.first().filter(|_| !has_remedy)?;
-    let text = match AtFault::of(report, worst)?.party {
+    let text = match worst.at_fault.as_ref()?.party {
         Some(party @ (Party::Broker | Party::Client)) => format!(
             "Run `perjury evidence`, and send the bundle to the {}'s authors.",
             party.as_str()
@@ -249,13 +249,13 @@ fn findings(report: &Report) -> Vec<Entry> {
 
 /// The option with which a replay helps to decide who is at fault.
 fn deciding_option(report: &Report) -> Option<String> {
-    report.findings.iter().filter_map(|one| AtFault::of(report, one)).find_map(|who| {
+    report.findings.iter().filter_map(|one| one.at_fault.as_ref()).find_map(|who| {
         who.evidence.split('`').find(|part| part.starts_with("--client ")).map(str::to_owned)
     })
 }
 
 fn at_fault((.., finding): &Told<'_>, report: &Report) -> Option<Entry> {
-    let text = AtFault::of(report, (*finding)?)?.to_string();
+    let text = (*finding)?.at_fault.as_ref()?.to_string();
     let entry = Entry::new("At fault", PLAIN).with(&text, PLAIN);
     Some(if leads_with_cause(report, *finding) { entry.first() } else { entry })
 }
@@ -281,15 +281,14 @@ fn finding(told: &Told<'_>, report: &Report) -> Entry {
     let count = finding.map_or_else(|| count(anomaly), |finding| finding.count);
     let signature = finding.map_or(name, |finding| &finding.signature);
     let count = cases(name, count, report).map(|cases| format!("{cases}, ")).unwrap_or_default();
-    let title = match finding
-        .filter(|one| one.judgement == Judgement::Violation && Harm::of(report, one).is_some())
-    {
-        Some(one) => {
-            let cause = if one.cause.is_some() { "" } else { ", unexplained" };
-            format!("{} ({signature}{cause})", harm::title(report, one).unwrap_or_default())
-        }
-        None => format!("{} ({count}{signature})", anomaly.title),
-    };
+    let title =
+        match finding.filter(|one| one.judgement == Judgement::Violation && one.harm.is_some()) {
+            Some(one) => {
+                let cause = if one.cause.is_some() { "" } else { ", unexplained" };
+                format!("{} ({signature}{cause})", harm::title(report, one).unwrap_or_default())
+            }
+            None => format!("{} ({count}{signature})", anomaly.title),
+        };
     let mut entry = entry.with(&capital(&title), BOLD);
     let proved = finding.filter(|finding| finding.cause.is_some());
     match (proved, anomaly.examples.first()) {

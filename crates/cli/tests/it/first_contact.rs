@@ -5,8 +5,9 @@ use crate::support::{
 };
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use perjury_checker::finding::Finding;
 use perjury_checker::{Judgement, Report};
-use perjury_report::party::{AtFault, Party};
+use perjury_report::party::Party;
 use serde_json::Value;
 use std::path::Path;
 use std::process::Stdio;
@@ -140,7 +141,7 @@ fn an_invalid_response_is_a_finding_against_the_broker_and_clears_the_client() {
         let ran = with_quirks(store.path(), quirk, &limits);
         assert_eq!(ran.code, 1, "{quirk}: {}\n{:#}", ran.said, ran.report);
         let report = report_of(&ran);
-        let party = |finding| AtFault::of(&report, finding).unwrap().party;
+        let party = |finding: &Finding| finding.at_fault.as_ref().unwrap().party;
         let own = report.findings.iter().find(|one| one.signature == cause);
         assert_eq!(own.map(party), Some(Some(Party::Broker)), "{quirk}: {:#?}", report.findings);
         for finding in report.findings.iter().filter(|one| one.judgement == Judgement::Violation) {

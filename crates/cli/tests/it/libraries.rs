@@ -2,7 +2,7 @@
 
 use crate::support::{alone, kept_until, latest, perjury, run, stdout, turn};
 use perjury_checker::Report;
-use perjury_report::party::{AtFault, Party};
+use perjury_report::party::Party;
 use perjury_worker::driver::Package;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ fn parties(options: &str, more: &[&str]) -> BTreeMap<String, Option<Party>> {
     let all = report
         .findings
         .iter()
-        .filter_map(|one| Some((one.signature.clone(), AtFault::of(&report, one)?.party)));
+        .filter_map(|one| Some((one.signature.clone(), one.at_fault.as_ref()?.party)));
     all.collect()
 }
 
@@ -109,7 +109,7 @@ fn recordings_of_libraries_name_the_client() {
             "{}",
             report.headline
         );
-        for who in report.findings.iter().map(|one| AtFault::of(&report, one).unwrap()) {
+        for who in report.findings.iter().map(|one| one.at_fault.as_ref().unwrap()) {
             assert_eq!((who.party, &*who.library), (Some(Party::Client), library));
         }
         assert!(

@@ -1,48 +1,34 @@
 //! What belongs to one finding alone: its cases, its harm and its remedy.
-//!
-//! Programs build and destructure [`Finding`] and [`Anomaly`], so neither can get a field. The first example of a finding carries its
-//! `harm`, and where findings share an anomaly, each example names its `finding`.
 
 use crate::catalogue::published::Published;
 use crate::catalogue::{self, Entry};
 use crate::finding::Finding;
 use crate::ledger::{Fates, Place};
-use crate::party::AtFault;
 use crate::phrases::{self, OF_LOSS};
-use crate::report::{Anomaly, Example, Judgement, Report};
+use crate::report::{Anomaly, Example, Judgement, Owner, Report};
 use crate::words;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-
-/// The field of an example that holds the signature of its finding.
-pub const FINDING: &str = "finding";
-/// The field of an example that says what to change, for a cause of an application other than the first.
-pub const REMEDY: &str = "remedy";
-/// The field of an example that holds the [`Harm`] of its finding.
-pub const HARM: &str = "harm";
-/// The field of an example that holds the error which brokers logged meanwhile, as `CLASS in PLACE`.
-pub const LOGGED: &str = "logged";
 
 /// What stands between the anomaly and the error in the signature of a crash or a stall.
 const BEFORE_ERROR: &str = "-logged-";
 
 /// The signature of a crash or a stall at whose time a broker logged this error, which has the form `CLASS in PLACE`.
-#[doc(hidden)]
 #[must_use]
 pub fn signature_with_error(anomaly: &str, error: &str) -> String {
     format!("{anomaly}{BEFORE_ERROR}{}", error.replace(' ', "-"))
 }
 
 /// The anomaly in such a signature. Up to 0.5.0 it was the whole signature, so decisions and lists that name it still apply.
-#[doc(hidden)]
 #[must_use]
 pub fn signature_without_error(signature: &str) -> Option<&str> {
     Some(signature.split_once(BEFORE_ERROR)?.0)
 }
 
 /// What one finding did, counted over all its cases.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Harm {
     /// Its cases by anomaly.
@@ -78,70 +64,16 @@ pub struct Harm {
     /// The name of that bug, if the finding is a sequence of raw requests and therefore has no cause.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub published_as: Option<String>,
-    /// Whose fault it is.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub at_fault: Option<AtFault>,
-    /// The batches of its first case, as the brokers had stored them when the run ended.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub segments: Vec<Dump>,
-    /// Whether its steps come from a capture of the requests.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub captured: bool,
 }
 
 fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
-/// Some batches of the replicas that agree on them.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Dump {
-    /// The topic-partition.
-    pub key: String,
-    /// Those replicas.
-    pub brokers: Vec<i32>,
-    /// One for each batch, with some of the fields that `kafka-dump-log` prints.
-    pub lines: Vec<String>,
-}
-
-impl Dump {
-    /// Such as "orders-1 on brokers 1 and 2".
-    pub fn place(&self) -> String {
-        format!(
-            "{} on broker{} {}",
-            self.key,
-            if self.brokers.len() == 1 { "" } else { "s" },
-            words::list(&self.brokers)
-        )
-    }
-}
-
 impl Harm {
-    /// That of a finding. Only reports on Kafka's histories have it, from release 0.5.0 on.
-    pub fn of(report: &Report, finding: &Finding) -> Option<Harm> {
-        Harm::at(
-            report
-                .anomalies
-                .get(&finding.anomaly)?
-                .examples
-                .iter()
-                .find(|one| belongs(one, finding))?,
-        )
-    }
-
-    /// That of the finding whose first example this is.
-    pub fn at(example: &Example) -> Option<Harm> {
-        Harm::deserialize(example.more.get(HARM)?).ok()
-    }
-
     /// One figure over all findings of a report.
     pub fn total(report: &Report, figure: fn(&Harm) -> u64) -> u64 {
-        report
-            .findings
-            .iter()
-            .filter_map(|one| Harm::of(report, one))
-            .map(|harm| figure(&harm))
-            .sum()
+        report.findings.iter().filter_map(|one| one.harm.as_ref()).map(figure).sum()
     }
 
     /// The harm in words, where the cases of its leading anomaly are not what a user counts.
@@ -188,7 +120,7 @@ impl Harm {
 
     /// Adds the figures that [`Harm::sentences`] tells.
     #[must_use]
-    pub fn and(mut self, other: Harm) -> Harm {
+    pub fn and(mut self, other: &Harm) -> Harm {
         self.deleted_keys_returned += other.deleted_keys_returned;
         self.records_hidden += other.records_hidden;
         self.inputs_processed_twice += other.inputs_processed_twice;
@@ -255,21 +187,30 @@ fn some(count: u64, one: &str, many: &str) -> Option<String> {
 
 /// Whether an example of one of its anomalies is a case of this finding.
 pub fn belongs(example: &Example, finding: &Finding) -> bool {
-    example.more.get(FINDING).is_none_or(|signature| *signature == finding.signature)
+    match &example.finding {
+        Some(Owner::Finding(signature)) => *signature == finding.signature,
+        Some(Owner::Nobody) => false,
+        None => true,
+    }
+}
+
+/// The example that a finding's chain is about.
+pub fn first_example<'r>(report: &'r Report, finding: &Finding) -> Option<&'r Example> {
+    report.anomalies.get(&finding.anomaly)?.examples.iter().find(|one| belongs(one, finding))
 }
 
 /// The cases of an anomaly that belong to a finding.
 pub fn cases<'r>(report: &'r Report, finding: &Finding, name: &str) -> Option<Cow<'r, Anomaly>> {
     let whole = report.anomalies.get(name).filter(|_| finding.is_about(name))?;
-    let (harm, leads) = (Harm::of(report, finding).unwrap_or_default(), name == finding.anomaly);
-    let count =
-        if leads { finding.count } else { harm.cases.get(name).copied().unwrap_or(whole.listed()) };
-    if count == whole.listed() || !whole.examples.iter().any(|one| one.more.contains_key(FINDING)) {
+    let (harm, leads) = (finding.harm.as_ref(), name == finding.anomaly);
+    let counted = harm.and_then(|harm| harm.cases.get(name).copied());
+    let count = if leads { finding.count } else { counted.unwrap_or(whole.listed()) };
+    if count == whole.listed() || whole.examples.iter().all(|one| one.finding.is_none()) {
         return Some(Cow::Borrowed(whole));
     }
     let examples =
         whole.listed_examples().iter().filter(|one| belongs(one, finding)).cloned().collect();
-    let places = if leads { harm.places } else { Vec::new() };
+    let places = harm.filter(|_| leads).map(|harm| harm.places.clone()).unwrap_or_default();
     Some(Cow::Owned(Anomaly {
         count,
         violations: count.min(whole.violations),
@@ -318,23 +259,23 @@ pub fn parts(report: &Report) -> Vec<Part<'_>> {
 /// What a finding did, in a few words: "4 deleted keys came back".
 pub fn title(report: &Report, finding: &Finding) -> Option<String> {
     let entry = catalogue::entry(&finding.anomaly)?;
-    let own = Harm::of(report, finding).and_then(|harm| phrases::harmed(report, entry, &harm));
+    let own = finding.harm.as_ref().and_then(|harm| phrases::harmed(report, entry, harm));
     Some(own.unwrap_or_else(|| phrases::counted_cases(report, entry, finding.count)))
 }
 
 /// The published bug that a finding is.
-pub fn published(report: &Report, finding: &Finding) -> Option<Published> {
-    let harm = Harm::of(report, finding).filter(|harm| harm.published)?;
-    match harm.published_as {
-        Some(name) => Published::named(&name),
+pub fn published(finding: &Finding) -> Option<Published> {
+    let harm = finding.harm.as_ref().filter(|harm| harm.published)?;
+    match &harm.published_as {
+        Some(name) => Published::named(name),
         None => Published::of(finding.cause.as_deref()?),
     }
 }
 
 /// What others have published about the cause of a finding.
-pub fn remedy(report: &Report, finding: &Finding) -> Option<String> {
+pub fn remedy(finding: &Finding) -> Option<String> {
     let resemblance = || Some(Published::of(finding.cause.as_deref()?)?.resemblance());
-    published(report, finding).map(|bug| bug.to_string()).or_else(resemblance)
+    published(finding).map(|bug| bug.to_string()).or_else(resemblance)
 }
 
 /// The report on an application with only this finding, which does not lead its anomaly. All trials have the same input, so the answer
@@ -358,7 +299,7 @@ fn only_further_cause(report: &Report, finding: &Finding) -> Option<Report> {
     };
     if let Some(answer) = &mut narrow.answer {
         answer.records.clone_from(&example.sentence);
-        answer.remedy = example.more.get(REMEDY).and_then(|text| Some(text.as_str()?.to_owned()));
+        answer.remedy.clone_from(&finding.remedy);
     }
     Some(narrow)
 }
@@ -377,8 +318,7 @@ pub fn first_only(report: &Report) -> Cow<'_, Report> {
     let of_log = (finding.anomaly == catalogue::brokers::BROKER_EXCEPTION.name
         && !others.is_empty())
     .then(Harm::default);
-    let Some(harm) = Harm::of(report, finding).filter(|_| others.iter().any(is_apart)).or(of_log)
-    else {
+    let Some(harm) = finding.harm.clone().filter(|_| others.iter().any(is_apart)).or(of_log) else {
         return Cow::Borrowed(report);
     };
     let own = |name: &String| Some((name.clone(), cases(report, finding, name)?.into_owned()));
@@ -408,7 +348,7 @@ pub fn first_only(report: &Report) -> Cow<'_, Report> {
             said.extend((!said.contains(&sentence)).then_some(sentence));
         }
         (answer.records, answer.availability, answer.remedy) =
-            (said.join(" "), None, remedy(report, finding));
+            (said.join(" "), None, remedy(finding));
     }
     Cow::Owned(narrow)
 }

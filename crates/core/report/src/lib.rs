@@ -3,11 +3,12 @@
 //! The checks fill a report in and the renderers read it, so neither needs to know the other.
 #![warn(clippy::disallowed_methods)]
 
+mod anomaly;
 mod blank;
 pub mod catalogue;
-mod deprecated;
 pub mod finding;
 pub mod harm;
+mod json;
 pub mod ledger;
 pub mod party;
 pub mod phrases;
@@ -19,5 +20,4 @@ pub mod transaction_version;
 pub mod watched;
 pub mod words;
 
-pub use deprecated::FormerGlossaryFields;
 pub use report::{Judgement, ReasonDetail, Report, Verdict};

@@ -1,15 +1,13 @@
 //! Who is at fault for a finding. A party is named only if something besides the client's word shows it.
 
-use crate::finding::Finding;
-use crate::harm::Harm;
-use crate::report::Report;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What a report says where nothing decides.
 pub const UNDECIDED: &str = "the client or the broker";
 
 /// Somebody who can be at fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Party {
     /// A broker.
@@ -36,7 +34,7 @@ impl Party {
 }
 
 /// Who is at fault, and what shows it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AtFault {
     /// None if it may be the client or the broker.
     pub party: Option<Party>,
@@ -47,14 +45,6 @@ pub struct AtFault {
     pub library: String,
     /// What the second witness saw, or else what would decide.
     pub evidence: String,
-}
-
-impl AtFault {
-    /// That of a finding. Only violations in Perjury's own runs have it.
-    #[must_use]
-    pub fn of(report: &Report, finding: &Finding) -> Option<AtFault> {
-        Harm::of(report, finding)?.at_fault
-    }
 }
 
 impl std::fmt::Display for AtFault {

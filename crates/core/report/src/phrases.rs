@@ -2,7 +2,7 @@
 
 use crate::catalogue::brief::brief;
 use crate::catalogue::{self, Clause, Entry};
-use crate::harm::Harm;
+use crate::harm::{Harm, belongs};
 use crate::ledger::{Fates, Ledger, PartitionLedger, Place, Spans, Tone};
 use crate::report::{Anomaly, Example, Judgement, Report, Verdict};
 use crate::words;
@@ -163,13 +163,11 @@ pub fn told<'r>(report: &'r Report, entry: &Entry) -> Option<(Told, &'r Ledger)>
     let ledger = report.ledger.as_ref().filter(|_| report.worst().is_some_and(is_worst))?;
     // Unexplained findings are told together. One with a cause has only its own records.
     let has_all = |total: u64, figure: fn(&Harm) -> u64| {
-        let Some(first) = report.findings.first().filter(|first| Harm::of(report, first).is_some())
-        else {
+        let Some(first) = report.findings.first().filter(|first| first.harm.is_some()) else {
             return true;
         };
         let alike = report.findings.iter().filter(|one| one.cause == first.cause);
-        alike.filter_map(|one| Harm::of(report, one)).map(|harm| figure(&harm)).sum::<u64>()
-            == total
+        alike.filter_map(|one| one.harm.as_ref()).map(figure).sum::<u64>() == total
     };
     if is_about_loss(report, entry.name) {
         return has_all(ledger.fates.lost, |harm| harm.records_lost)
@@ -188,12 +186,14 @@ pub fn counted(report: &Report, entry: &Entry, anomaly: &Anomaly) -> String {
         Some((Told::Lost, ledger)) => lost(&ledger.fates),
         Some((Told::Duplicated, ledger)) => duplicated(&ledger.fates),
         None => {
-            let harm = anomaly
-                .examples
-                .first()
-                .and_then(Harm::at)
+            let first = anomaly.examples.first();
+            let harm = report
+                .findings
+                .iter()
+                .find(|one| one.anomaly == entry.name && first.is_some_and(|it| belongs(it, one)))
+                .and_then(|one| one.harm.as_ref())
                 .filter(|harm| harm.cases.get(entry.name) == Some(&anomaly.listed()));
-            harm.and_then(|harm| harmed(report, entry, &harm))
+            harm.and_then(|harm| harmed(report, entry, harm))
                 .unwrap_or_else(|| counted_cases(report, entry, anomaly.listed()))
         }
     }
@@ -326,7 +326,7 @@ pub fn qualified(counted: &str, more: &str) -> String {
 pub fn proved(report: &Report, anomaly: &str) -> Option<(String, String)> {
     let finding = report.findings.iter().find(|f| f.is_about(anomaly))?;
     let brief = brief(finding.cause.as_deref()?)?;
-    let fault = finding.fault().map_or_else(String::new, |fault| format!(" after {fault}"));
+    let fault = finding.fault.as_ref().map_or_else(String::new, |fault| format!(" after {fault}"));
     Some((fault, format!(": {brief}")))
 }
 

@@ -1,12 +1,12 @@
 //! The report: the result of a check, as data. It is deterministic to the byte and holds no timing of the check itself.
 
+pub use crate::anomaly::{Anomaly, Example, Owner};
 use crate::catalogue;
 use crate::finding::Finding;
-use crate::ledger::{Answer, Ledger, Place};
+use crate::ledger::{Answer, Ledger};
 use crate::phrases;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
 /// The name and version of the report's schema.
@@ -103,81 +103,6 @@ pub struct Sentence {
     /// Indices of the events that it refers to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ops: Vec<u64>,
-}
-
-/// One case of an anomaly, with the sentence that proves it.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Example {
-    /// The proof in one sentence. A linearizability violation has a second one about the longest linearizable prefix.
-    pub sentence: String,
-    /// The topic-partition, if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub key: Option<String>,
-    /// The offset, if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub offset: Option<i64>,
-    /// The value, if there is one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub value: Option<perjury_history::Scalar>,
-    /// Indices of the events that prove it: completions, or invocations where no completion exists.
-    pub ops: Vec<u64>,
-    /// The number of the fault near which it happened.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fault: Option<u64>,
-    /// Fields specific to this anomaly, such as `delta`, `offsets` or `steps`.
-    #[serde(flatten)]
-    pub more: Map<String, Value>,
-}
-
-/// All cases of one anomaly.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Anomaly {
-    /// The exact number of cases.
-    pub count: u64,
-    /// How many of them the contract prohibits.
-    #[serde(default)]
-    pub violations: u64,
-    /// How the contract classifies it.
-    pub judgement: Judgement,
-    /// The rule, with its source.
-    #[serde(default)]
-    pub rule: String,
-    /// A name in plain words.
-    #[serde(default)]
-    pub title: String,
-    /// The analysis that found it.
-    #[serde(default)]
-    pub analysis: String,
-    /// The clearest cases first, up to the limit in the options.
-    #[serde(default)]
-    pub examples: Vec<Example>,
-    /// The topic-partitions of all cases, those with the most first. If there are violations, legal cases are left out.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub places: Vec<Place>,
-    /// Whether it is only an observation that correct clusters show too, and that harms nobody.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub harmless: bool,
-}
-
-impl Example {
-    /// Shortens what its sentence quotes at length. Its fields stay whole.
-    pub fn abridge(&mut self) {
-        self.sentence = crate::words::abridged(&self.sentence);
-    }
-}
-
-impl Anomaly {
-    /// How many cases are listed. If there are violations, legal cases are not.
-    pub fn listed(&self) -> u64 {
-        if self.violations > 0 { self.violations } else { self.count }
-    }
-
-    /// The examples of these cases.
-    pub fn listed_examples(&self) -> &[Example] {
-        // Violations come first.
-        let shown = usize::try_from(self.listed()).unwrap_or(usize::MAX);
-        &self.examples[..shown.min(self.examples.len())]
-    }
 }
 
 /// The number of operations of one function, by outcome.
@@ -450,6 +375,9 @@ pub struct Goal {
 
 /// The result of checking one history. Reports of earlier versions can be read too; their missing fields are empty.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+// The module `json` implements the traits around the derived code.
+#[serde(remote = "Self")]
+#[schemars(rename = "Report")]
 pub struct Report {
     /// Always `perjury.report/1`.
     pub schema: String,

@@ -40,7 +40,7 @@ impl DescribedFinding {
         let found = report.and_then(|report| {
             Some((report, report.findings.iter().find(|one| one.signature == *signature)?))
         });
-        let published = found.and_then(|(report, one)| harm::published(report, one));
+        let published = found.and_then(|(_, one)| harm::published(one));
         DescribedFinding {
             known: known.clone(),
             title: title_of(signature, anomaly, known.finding.own_title()),

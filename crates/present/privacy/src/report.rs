@@ -10,15 +10,7 @@ const WHY: &str = "The details are left out, because they quote the history's da
 pub(crate) fn result_only(whole: &Report) -> Report {
     let mut report = Report::blank(&whole.model, whole.operations, whole.events);
     let counted = |one: &Anomaly| Anomaly {
-        examples: vec![Example {
-            sentence: WHY.into(),
-            key: None,
-            offset: None,
-            value: None,
-            ops: Vec::new(),
-            fault: None,
-            more: serde_json::Map::new(),
-        }],
+        examples: vec![Example { sentence: WHY.into(), ..Example::default() }],
         places: Vec::new(),
         // It may name the file from which a setting came.
         rule: if is_public_text(&one.rule) { one.rule.clone() } else { String::new() },

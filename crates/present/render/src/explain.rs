@@ -5,7 +5,6 @@
 use super::{Named, answer, claims, folded, inert, judged, plain};
 use perjury_history::{Event, F, History, Kind, Mop, Payload, PolledKey, Process};
 use perjury_report::catalogue::{self, Entry};
-use perjury_report::party::AtFault;
 use perjury_report::phrases::legal_if;
 use perjury_report::report::{Anomaly, Example, Judgement, Report, Verdict};
 use perjury_report::words;
@@ -127,7 +126,7 @@ fn sequences(out: &mut String, report: &Report) {
 /// Who is at fault for each finding. The stack of a library that crashed or was stuck is part of the evidence.
 fn at_fault(out: &mut String, report: &Report) {
     for (finding, who) in
-        report.findings.iter().filter_map(|one| Some((one, AtFault::of(report, one)?)))
+        report.findings.iter().filter_map(|one| Some((one, one.at_fault.as_ref()?)))
     {
         out.push('\n');
         para(out, "", &plain(&format!("At fault for {}: {who}.", finding.signature)));

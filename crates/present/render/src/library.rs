@@ -4,8 +4,7 @@ use super::ticket::Block;
 use perjury_history::Header;
 use perjury_report::catalogue::clients::{self, THE_CLIENT};
 use perjury_report::finding::Finding;
-use perjury_report::party::{AtFault, Party};
-use perjury_report::report::Report;
+use perjury_report::party::Party;
 use std::collections::BTreeMap;
 
 /// Trackers limit the text of a ticket to about 30,000 characters.
@@ -23,32 +22,30 @@ pub(crate) fn sources(header: &Header) -> Sources {
 }
 
 /// The name and the version of the library, if it is at fault for this finding.
-pub(crate) fn at_fault(report: &Report, finding: &Finding) -> Option<String> {
-    AtFault::of(report, finding)
-        .filter(|one| one.party == Some(Party::Client))
-        .map(|one| one.library)
+fn at_fault(finding: &Finding) -> Option<&str> {
+    let who = finding.at_fault.as_ref().filter(|one| one.party == Some(Party::Client))?;
+    Some(&who.library)
 }
 
 /// A title that names the library and its defect. `harm` says what happened, for a defect whose cause is not known.
-pub(crate) fn title(report: &Report, finding: &Finding, harm: &str) -> Option<String> {
-    let library = at_fault(report, finding)?;
+pub(crate) fn title(finding: &Finding, harm: &str) -> Option<String> {
+    let library = at_fault(finding)?;
     Some(match finding.cause.as_deref().and_then(clients::cause) {
-        Some(cause) => cause.brief.replacen(THE_CLIENT, &library, 1),
+        Some(cause) => cause.brief.replacen(THE_CLIENT, library, 1),
         None => format!("{library}: {harm}"),
     })
 }
 
 /// The promise that the library broke.
-pub(crate) fn promise(report: &Report, finding: &Finding) -> Option<&'static str> {
-    at_fault(report, finding)?;
+pub(crate) fn promise(finding: &Finding) -> Option<&'static str> {
+    at_fault(finding)?;
     clients::promise(finding.cause.as_deref(), &finding.anomaly)
 }
 
 /// The files of the program that called the library, as far as there is room.
-pub(crate) fn driver(report: &Report, finding: &Finding, sources: &Sources) -> Vec<Block> {
+pub(crate) fn driver(finding: &Finding, sources: &Sources) -> Vec<Block> {
     // librdkafka takes the roles that a library lacks, and has no driver.
-    let is_driven =
-        at_fault(report, finding).is_some_and(|library| !library.starts_with("librdkafka"));
+    let is_driven = at_fault(finding).is_some_and(|library| !library.starts_with("librdkafka"));
     let mut room = if is_driven { SOURCE_CHARS_MAX } else { 0 };
     let fitting = sources
         .iter()

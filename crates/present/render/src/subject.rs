@@ -70,7 +70,7 @@ pub(crate) fn title(report: &Report) -> String {
     };
     let Some(what) = what else { return shortened(&report.headline) };
     let finding = subject.and_then(|one| one.finding);
-    if let Some(title) = finding.and_then(|finding| super::library::title(report, finding, &what)) {
+    if let Some(title) = finding.and_then(|finding| super::library::title(finding, &what)) {
         return shortened(&title);
     }
     let violation = finding.filter(|finding| finding.judgement == Judgement::Violation);

@@ -46,7 +46,7 @@ pub(crate) enum Block {
     /// Numbered sentences.
     Story(Vec<String>),
     /// What led to it, as a diagram.
-    Diagram(Finding),
+    Diagram(Box<Finding>),
     /// Names and values.
     Table(Vec<(&'static str, String)>),
     /// Settings that trackers may fold away.
@@ -80,12 +80,12 @@ pub(crate) fn fit(
     }
     let subject = Subject::of(report);
     let finding = subject.and_then(|subject| subject.finding);
-    let harm = finding.and_then(|one| Harm::of(report, one)).unwrap_or_default();
+    let is_captured = finding.is_some_and(|one| one.captured);
     let chain = finding.map_or(&[][..], |f| &f.chain);
     // Requests were chosen because they decide.
     let decisive = ranks(chain)
         .iter()
-        .filter(|rank| harm.captured || **rank < Rank::Other)
+        .filter(|rank| is_captured || **rank < Rank::Other)
         .count()
         .min(LINES_MAX);
     let room = |has_logs| move |events| Room { events, has_logs };
@@ -94,15 +94,15 @@ pub(crate) fn fit(
     let rooms = (fewer().map(room(true)))
         .chain(fewer().map(room(false)))
         .chain((0..decisive).rev().map(room(false)));
-    let (first, last) = (opening(report, whole, subject), closing(report, origin, setup, &harm));
-    let sources = finding.map(|one| library::driver(report, one, driver)).unwrap_or_default();
+    let (first, last) = (opening(report, whole, subject), closing(report, origin, setup, finding));
+    let sources = finding.map(|one| library::driver(one, driver)).unwrap_or_default();
     let finish = |mut lines: Vec<String>| {
         lines.extend(sources.iter().flat_map(&write));
         inert(&(lines.join("\n") + "\n"))
     };
     let mut lines = Vec::new();
     for room in rooms {
-        let proof = finding.map(|finding| proof(finding, &harm, room)).unwrap_or_default();
+        let proof = finding.map(|finding| proof(finding, room)).unwrap_or_default();
         lines = first.iter().chain(&proof).chain(&last).flat_map(&write).collect();
         // Trackers show a picture in place of the diagram's lines, and one line for what is folded.
         let drawn = proof
@@ -150,10 +150,10 @@ fn opening(report: &Report, whole: &Report, subject: Option<Subject<'_>>) -> Vec
     if let Some(finding) = subject.and_then(|subject| subject.finding) {
         let why = Vec::from_iter([&finding.why].into_iter().chain(&finding.missing).cloned());
         points.extend(is_examined(finding).then(|| ("Cause", why.join(" "))));
-        points.extend(AtFault::of(report, finding).and_then(blame).map(|text| ("At fault", text)));
+        points.extend(finding.at_fault.as_ref().and_then(blame).map(|text| ("At fault", text)));
     }
     if let Some(answer) = &report.answer {
-        let fix = || needed_fix(report, subject?.finding?);
+        let fix = || needed_fix(subject?.finding?);
         points.extend(answer.remedy.clone().or_else(fix).map(|text| ("Remedy", text)));
         // Every fault causes an outage, which says nothing about a finding.
         points.extend(
@@ -177,7 +177,7 @@ fn opening(report: &Report, whole: &Report, subject: Option<Subject<'_>>) -> Vec
 }
 
 /// Who is at fault. Where that is not proved, the evidence is advice for the owner of the run, which a ticket's reader cannot follow.
-fn blame(at_fault: AtFault) -> Option<String> {
+fn blame(at_fault: &AtFault) -> Option<String> {
     match (at_fault.party, at_fault.probably) {
         (Some(_), _) => Some(format!("{at_fault}.")),
         (None, Some(party)) => Some(format!(
@@ -189,8 +189,8 @@ fn blame(at_fault: AtFault) -> Option<String> {
 }
 
 /// Where the fix belongs, for a violation that has no other remedy.
-fn needed_fix(report: &Report, finding: &Finding) -> Option<String> {
-    let party = AtFault::of(report, finding)?.party?;
+fn needed_fix(finding: &Finding) -> Option<String> {
+    let party = finding.at_fault.as_ref()?.party?;
     matches!(party, Party::Broker | Party::Client).then(|| {
         format!(
             "The {} needs a fix. To test a fix, repeat the run as described below.",
@@ -200,7 +200,12 @@ fn needed_fix(report: &Report, finding: &Finding) -> Option<String> {
 }
 
 /// All after the proof.
-pub(crate) fn closing(report: &Report, origin: &Origin, setup: &Setup, harm: &Harm) -> Vec<Block> {
+pub(crate) fn closing(
+    report: &Report,
+    origin: &Origin,
+    setup: &Setup,
+    finding: Option<&Finding>,
+) -> Vec<Block> {
     let mut blocks = vec![Block::Table(settings(report, origin, setup))];
     // A run has the name of any folder, and readers paste the command.
     let is_word =
@@ -228,10 +233,13 @@ pub(crate) fn closing(report: &Report, origin: &Origin, setup: &Setup, harm: &Ha
     let has_other = !setup.other.is_empty() && !report.is_of_application();
     blocks.extend(has_other.then(|| Block::OtherSettings(setup.other.clone())));
     blocks.push(Block::Remark(ABOUT));
-    let segments = (!harm.segments.is_empty()).then_some("the segments for kafka-dump-log");
     let contents = [
-        segments,
-        harm.captured.then_some("the requests for Wireshark 4.4 or newer"),
+        finding
+            .is_some_and(|one| !one.segments.is_empty())
+            .then_some("the segments for kafka-dump-log"),
+        finding
+            .is_some_and(|one| one.captured)
+            .then_some("the requests for Wireshark 4.4 or newer"),
         Some("every operation"),
         Some("the whole report"),
     ];
@@ -279,7 +287,7 @@ fn figures(report: &Report, fates: Fates) -> String {
         format!("{} present at the end", words::count(fates.present)),
         format!("{} lost", words::count(fates.lost)),
     ];
-    let tombstones = harm::Harm::total(report, |harm| harm.deleted_keys_returned);
+    let tombstones = Harm::total(report, |harm| harm.deleted_keys_returned);
     let lost = if tombstones > 0 {
         (1, tombstones, "tombstones")
     } else {
@@ -319,7 +327,7 @@ fn told(report: &Report, Subject { name, anomaly, finding }: Subject<'_>) -> Row
     {
         happened.push(format!("In all: {}.", qualified(&all, &place(report, entry, anomaly))));
     }
-    let of_library = finding.and_then(|finding| library::promise(report, finding));
+    let of_library = finding.and_then(library::promise);
     // When a library misreports records, the further anomalies describe the log as that library showed it, not as it was.
     if of_library.is_none() {
         let mut consequences = report.by_severity();
@@ -335,7 +343,7 @@ fn told(report: &Report, Subject { name, anomaly, finding }: Subject<'_>) -> Row
 /// The broken promises that do not follow from this one.
 fn apart(report: &Report, name: &str) -> Option<String> {
     if let [first, others @ ..] = &report.findings[..]
-        && harm::Harm::of(report, first).is_some()
+        && first.harm.is_some()
         && first.anomaly == name
     {
         let broken = others.iter().filter(|one| one.judgement == Judgement::Violation);
@@ -364,7 +372,7 @@ fn is_examined(finding: &Finding) -> bool {
 }
 
 /// The steps, and what the brokers have of them.
-fn proof(finding: &Finding, harm: &Harm, room: Room) -> Vec<Block> {
+fn proof(finding: &Finding, room: Room) -> Vec<Block> {
     let has_stack = finding.cause.is_none() && catalogue::clients::may_have_stack(&finding.anomaly);
     if is_stack_trace(finding) || has_stack {
         let trace =
@@ -385,7 +393,7 @@ fn proof(finding: &Finding, harm: &Harm, room: Room) -> Vec<Block> {
         link.time.map(|time| format!("{}: ", words::seconds(time))).unwrap_or_default() + &link.text
     };
     let said = Vec::from_iter(chain.iter().filter_map(logged).take(LOG_LINES_MAX));
-    let batches = harm.segments.iter().flat_map(|dump| {
+    let batches = finding.segments.iter().flat_map(|dump| {
         [format!("{}:", dump.place())]
             .into_iter()
             .chain(dump.lines.iter().map(|line| format!("  {line}")))
@@ -395,9 +403,10 @@ fn proof(finding: &Finding, harm: &Harm, room: Room) -> Vec<Block> {
         None => chain.iter().any(|link| link.process.is_some() || link.node.is_some()),
     };
     let all = [
-        has_lanes.then(|| Block::Diagram(Finding { chain: chain.clone(), ..finding.clone() })),
+        has_lanes
+            .then(|| Block::Diagram(Box::new(Finding { chain: chain.clone(), ..finding.clone() }))),
         (!chain.is_empty()).then(|| Block::Story(chain.iter().map(step).collect())),
-        (!harm.segments.is_empty()).then(|| {
+        (!finding.segments.is_empty()).then(|| {
             Block::Literally(
                 "From the segments, at the end of the run:",
                 batches.take(BATCH_LINES_MAX).collect(),

@@ -109,7 +109,7 @@ impl Prepared {
         let signature = crate::ticket::told(&report, finding.map(|one| one.signature.as_str()));
         let originals = Originals::of(dir.as_ref(), finding, redaction, &filter)?;
         let is_traceless =
-            originals.files.is_empty() && (is_cited(&report, finding) || !redaction.is_none());
+            originals.files.is_empty() && (finding.is_some_and(is_cited) || !redaction.is_none());
         let plain = is_traceless.then(|| without_traces(&history)).flatten();
         let filtered = filter.history(plain.as_ref().unwrap_or(&history));
         if let Some(filtered) = filtered.or(plain) {
@@ -166,9 +166,8 @@ fn possible(wanted: &EvidenceOptions, report: &Report) -> Result<Redaction, Evid
 }
 
 /// Whether the ticket would cite segments or requests. A copy of a run has those rows without the files.
-fn is_cited(report: &Report, finding: Option<&Finding>) -> bool {
-    let harm = finding.and_then(|one| harm::Harm::of(report, one));
-    harm.is_some_and(|harm| harm.captured || !harm.segments.is_empty())
+fn is_cited(finding: &Finding) -> bool {
+    finding.captured || !finding.segments.is_empty()
 }
 
 /// How the evidence calls its run or its file. `text` is the filtered history.

@@ -14,9 +14,8 @@ use crate::wire::Wire;
 use perjury_report::catalogue::Rules;
 use perjury_report::finding::Finding;
 use perjury_report::finding::diagram::{Cell, Excerpt, Mark};
-use perjury_report::harm::{FINDING, REMEDY};
 use perjury_report::ledger::{Answer, Place, Tone};
-use perjury_report::report::{Anomaly, Example, Judgement, Report, RuleReport};
+use perjury_report::report::{Anomaly, Example, Judgement, Owner, Report, RuleReport};
 use perjury_report::{phrases, words};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,9 +92,8 @@ pub(super) fn tell(facts: &Facts<'_>, examples_max: usize, report: &mut Report) 
     for Shown { harm, mut told, others, .. } in shown {
         let mut findings = Vec::from_iter(told.finding.take());
         if let Some(first) = findings.first().filter(|_| !others.is_empty()) {
-            let signature = json!(first.signature);
             for example in &mut told.anomaly.examples {
-                example.more.insert(FINDING.into(), signature.clone());
+                example.finding = Some(Owner::Finding(first.signature.clone()));
             }
         }
         for Told { anomaly, finding, remedy, .. } in others {
@@ -103,10 +101,9 @@ pub(super) fn tell(facts: &Facts<'_>, examples_max: usize, report: &mut Report) 
             else {
                 continue;
             };
-            example.more.insert(FINDING.into(), json!(finding.signature));
-            example.more.extend(remedy.map(|remedy| (REMEDY.to_owned(), json!(remedy))));
+            example.finding = Some(Owner::Finding(finding.signature.clone()));
             told.anomaly.examples.push(example);
-            findings.push(finding);
+            findings.push(Finding { remedy: remedy.map(str::to_owned), ..finding });
         }
         for finding in findings {
             match report.findings.iter_mut().find(|earlier| earlier.signature == finding.signature)
@@ -267,14 +264,13 @@ fn examples(harm: Harm, facts: &Facts<'_>, one: &Judged<'_>) -> Vec<Example> {
         key: input.map(|input| input.partition.clone()),
         offset: input.map(|input| input.offset),
         value: input.map(|input| input.id.into()),
-        ops: Vec::new(),
-        fault: None,
         more: [
             ("trial".to_owned(), json!(one.trial.number)),
             ("point".to_owned(), json!(one.trial.point)),
         ]
         .into_iter()
         .collect(),
+        ..Example::default()
     };
     if harm == Harm::Stalled {
         return vec![example(
@@ -392,22 +388,18 @@ impl<'t> Told<'t> {
         let is_of_result = matches!(harm, Harm::State | Harm::Altered);
         self.remedy =
             cause.as_ref().map(|cause| cause.remedy).or(is_of_result.then_some(words.entry.advice));
+        let name = cause.as_ref().map(|cause| cause.name);
+        let why = cause.map_or_else(
+            || format!("The application's requests do not show the cause.{}", case.resumed()),
+            |cause| cause.why,
+        );
         self.finding = Some(Finding {
-            signature: cause.as_ref().map_or(words.entry.name, |cause| cause.name).into(),
-            anomaly: words.entry.name.into(),
-            judgement: self.anomaly.judgement,
-            count: self.anomaly.count,
-            explains: Vec::new(),
-            cause: cause.as_ref().map(|cause| cause.name.into()),
-            why: cause.map_or_else(
-                || format!("The application's requests do not show the cause.{}", case.resumed()),
-                |cause| cause.why,
-            ),
+            signature: name.unwrap_or(words.entry.name).into(),
+            cause: name.map(str::to_owned),
             fault: trial.point.as_ref().map(Point::told),
-            missing: Vec::new(),
             chain,
-            nodes: Vec::new(),
             diagram: Some(Box::new(diagram)),
+            ..Finding::new(words.entry.name, self.anomaly.judgement, self.anomaly.count, why)
         });
     }
 }

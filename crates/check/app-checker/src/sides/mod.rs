@@ -203,8 +203,7 @@ impl<'h> Comparison<'h> {
                         .flatten()
                         .map(|one| one.row as u64)
                         .collect(),
-                    fault: None,
-                    more: serde_json::Map::new(),
+                    ..Example::default()
                 }
             }));
         }

@@ -46,12 +46,10 @@ use crate::finding::{Finding, Link};
 use crate::names;
 use crate::observations::Op;
 use crate::observations::{Message, Renumber};
-use crate::report::{Anomaly, Judgement, Report};
+use crate::report::{Anomaly, Judgement, Owner, Report};
 use perjury_history::{KeyId, Scalar};
 use perjury_report::catalogue::published::Published;
-use perjury_report::harm::{FINDING, HARM};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use std::collections::BTreeSet;
 
 /// The result of a proof.
@@ -153,19 +151,15 @@ pub(crate) fn put(ctx: &Context<'_>, report: &mut Report, Causes(mut all): Cause
         harm.cases = parts.iter().map(|(name, cases)| (name.clone(), cases.listed())).collect();
         harm.published =
             cause.and_then(Published::of).is_some_and(|bug| bug.affects(ctx.history.system()));
-        harm.at_fault = party::at_fault(ctx, finding, partitions_of(parts).as_ref());
+        finding.at_fault = party::at_fault(ctx, finding, partitions_of(parts).as_ref());
         let (name, cases) = &mut parts[0];
         if let Some(example) = cases.examples.first_mut() {
-            trace::retell(ctx, finding, example, harm);
+            trace::retell(ctx, finding, example);
         }
         if finding.count < report.anomalies[&*name].listed() {
             harm.places.clone_from(&cases.places);
         }
-        cases
-            .examples
-            .iter_mut()
-            .take(1)
-            .for_each(|first| first.more.extend([(HARM.to_owned(), json!(harm))]));
+        finding.harm = Some(std::mem::take(harm));
     }
     for (name, anomaly) in &mut report.anomalies {
         let own = all.iter().filter_map(|(finding, group)| {
@@ -210,7 +204,7 @@ fn list_examples(anomaly: &mut Anomaly, parts: &[(&Finding, &Anomaly)]) {
         for (finding, cases) in parts {
             let Some(mut example) = cases.examples.get(turn).cloned() else { continue };
             if cases.listed() < anomaly.listed() {
-                example.more.insert(FINDING.into(), json!(finding.signature));
+                example.finding = Some(Owner::Finding(finding.signature.clone()));
             }
             all.push(example);
         }
@@ -219,7 +213,9 @@ fn list_examples(anomaly: &mut Anomaly, parts: &[(&Finding, &Anomaly)]) {
     let told: BTreeSet<_> = all.iter().map(|one| one.sentence.clone()).collect();
     for mut example in anomaly.examples.drain(..listed).filter(|one| !told.contains(&one.sentence))
     {
-        example.more.extend((!parts.is_empty()).then(|| (FINDING.to_owned(), json!(null))));
+        if !parts.is_empty() {
+            example.finding = Some(Owner::Nobody);
+        }
         all.push(example);
     }
     all.truncate(listed.max(parts.len()));
@@ -229,20 +225,7 @@ fn list_examples(anomaly: &mut Anomaly, parts: &[(&Finding, &Anomaly)]) {
 const UNPROVED: &str = "The cause is not proved.";
 
 fn unproved(name: &str, cases: &Anomaly) -> Finding {
-    Finding {
-        signature: name.to_owned(),
-        anomaly: name.to_owned(),
-        judgement: cases.judgement,
-        count: cases.listed(),
-        explains: Vec::new(),
-        cause: None,
-        why: UNPROVED.to_owned(),
-        fault: None,
-        missing: Vec::new(),
-        chain: Vec::new(),
-        nodes: Vec::new(),
-        diagram: None,
-    }
+    Finding::new(name, cases.judgement, cases.listed(), UNPROVED.to_owned())
 }
 
 /// Findings for the violations that have none, so that each has a signature: causes are sought only in histories of Kafka.

@@ -4,7 +4,6 @@ use super::case::SampledCase;
 use super::provers::{self, PossibleCause};
 use super::wire;
 use crate::cold::Order;
-use crate::details;
 use crate::facts::Context;
 use crate::facts::questions::Question;
 use crate::facts::reach::{Damage, Reach, Reached, Reaches, Sorting};
@@ -169,7 +168,7 @@ impl Search<'_> {
             evidence.proved.extend(proved);
             evidence.possible.extend(possible);
             evidence.witnessed_by(Some(case));
-        } else if let Some(error) = details::logged(&case.example) {
+        } else if let Some(error) = &case.example.logged {
             let signature = signature_with_error(&case.sought.anomaly, error);
             self.all.entry(signature).or_default().possible.extend(with_own(Vec::new()));
         }

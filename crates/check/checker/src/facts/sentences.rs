@@ -8,7 +8,6 @@ use crate::report::Example;
 use crate::words;
 use perjury_history::KeyId;
 use perjury_model::faults::Nearby;
-use serde_json::Map;
 
 impl Context<'_> {
     /// The name of the operation at `row` in sentences: "send 4071", "poll 5120", "transaction 7".
@@ -103,7 +102,7 @@ impl Context<'_> {
         let mut ops: Vec<u64> = ops.into_iter().map(|row| row as u64).collect();
         ops.dedup();
         let key = key.map(str::to_owned);
-        Example { sentence, key, offset, value: None, ops, fault: None, more: Map::new() }
+        Example { sentence, key, offset, ops, ..Example::default() }
     }
 
     /// An example about one value.
@@ -124,8 +123,7 @@ impl Context<'_> {
             offset: offset.or_else(|| table.index(slot).map(|i| table.offset_at(i))),
             value: Some(self.value(table, slot)),
             ops,
-            fault: None,
-            more: Map::new(),
+            ..Example::default()
         }
     }
 }

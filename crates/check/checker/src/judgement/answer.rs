@@ -224,15 +224,12 @@ pub(crate) fn write(
 
 /// What others have published about the cause of the worst finding.
 fn published(report: &Report) -> Option<String> {
-    harm::remedy(report, report.findings.first()?)
+    harm::remedy(report.findings.first()?)
 }
 
 fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> {
-    let harm = report
-        .findings
-        .iter()
-        .filter_map(|one| Harm::of(report, one))
-        .fold(Harm::default(), Harm::and);
+    let harm =
+        report.findings.iter().filter_map(|one| one.harm.as_ref()).fold(Harm::default(), Harm::and);
     let fates = &Fates { lost: fates.lost.saturating_sub(harm.called_otherwise()), ..*fates };
     let Fates { acknowledged, present, lost, removed, undetermined, duplicated, .. } = *fates;
     if acknowledged == 0 {

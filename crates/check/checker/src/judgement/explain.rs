@@ -12,7 +12,6 @@ use crate::phrases::{
 use crate::report::{Report, Verdict};
 use crate::words;
 use perjury_report::harm::{self, Harm, Part};
-use perjury_report::party::AtFault;
 use perjury_report::tested::TESTED;
 
 /// What the sentences are made of.
@@ -80,7 +79,9 @@ impl SummaryWriter<'_> {
                 None => qualified(&what, &place(report, entry, anomaly)),
             },
         };
-        let what = match AtFault::of(report, finding)
+        let what = match finding
+            .at_fault
+            .as_ref()
             .filter(|_| finding.cause.as_deref().and_then(clients::cause).is_some())
         {
             Some(at_fault) => what.replacen(clients::THE_CLIENT, &at_fault.library, 1),
@@ -91,7 +92,7 @@ impl SummaryWriter<'_> {
         // Whatever broke, the headline says what became of the records.
         let mut unsaid = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
         unsaid.lost = unsaid.lost.saturating_sub(Harm::total(report, Harm::called_otherwise));
-        let own = Harm::of(report, finding).map_or(unsaid.lost, |harm| harm.records_lost);
+        let own = finding.harm.as_ref().map_or(unsaid.lost, |harm| harm.records_lost);
         let is_loss = is_about_loss(report, entry.name);
         if is_loss && (own == unsaid.lost || told(report, entry).is_some()) {
             unsaid.lost = 0;

@@ -11,7 +11,6 @@ use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::words;
 use perjury_model::brokers::Crash;
-use perjury_report::harm::LOGGED;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::BROKER_CRASH,
@@ -42,7 +41,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let when = words::duration(i64::try_from(exit.at_ns).unwrap_or(i64::MAX));
         let mut example = ctx.note(None, None, [row], format!("Broker {node} went down {when} into the run ({exit}), although no fault had stopped that process.{logged}"));
         example.more.extend([("exit_code".into(), exit.code.into()), ("signal".into(), exit.signal.into())]);
-        example.more.extend(last_error.clone().map(|error| (LOGGED.into(), error.into())));
+        example.logged.clone_from(last_error);
         example
     })
 }

@@ -7,8 +7,8 @@
 use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
+use crate::report::Owner;
 use perjury_model::brokers::Exception;
-use perjury_report::harm::FINDING;
 use std::collections::BTreeSet;
 
 pub(crate) const RULE: Rule = Rule {
@@ -34,7 +34,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     }
     tally.told(|one| {
         let mut example = ctx.note(None, None, [one.row], sentence(one));
-        example.more.insert(FINDING.into(), signature(one).into());
+        example.finding = Some(Owner::Finding(signature(one)));
         example
     })
 }

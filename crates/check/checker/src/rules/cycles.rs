@@ -24,7 +24,7 @@ use crate::names;
 use crate::options::Contract;
 use crate::report::Example;
 use perjury_linear::Budget;
-use serde_json::{Map, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 
 pub(super) fn rule(entry: &'static Entry) -> Rule {
@@ -111,7 +111,7 @@ fn example(ctx: &Context<'_>, sentence: &str, ops: &[u64]) -> Example {
     let last = ops.iter().max().and_then(|row| usize::try_from(*row).ok());
     let fault = last.and_then(|row| ctx.fault_around(row).1);
     let sentence = sentence.to_owned();
-    Example { sentence, key: None, offset: None, value: None, ops, fault, more: Map::new() }
+    Example { sentence, ops, fault, ..Example::default() }
 }
 
 #[cfg(test)]

@@ -16,7 +16,6 @@ use crate::facts::recovery::{Stalled, refusal, stalls};
 use crate::report::Example;
 use crate::words;
 use perjury_history::recovery::Task;
-use perjury_report::harm::LOGGED;
 
 pub(super) const PRODUCER: Rule = Rule {
     entry: &STUCK_PRODUCER,
@@ -110,6 +109,6 @@ fn example<'c>(ctx: &'c Context<'c>, one: Stalled<'c>) -> Example {
     let key = if let [only] = &stall.keys[..] { Some(only.as_str()) } else { None };
     let offset = key.and_then(|key| stall.offsets.get(key).copied());
     let mut example = lasting(ctx.note(key, offset, [one.row], text), one.ns);
-    example.more.extend(error.map(|error| (LOGGED.into(), error.into())));
+    example.logged = error.map(str::to_owned);
     example
 }

@@ -13,7 +13,6 @@ use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::words;
 use perjury_model::brokers::Stuck;
-use perjury_report::harm::LOGGED;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::STUCK_BROKER,
@@ -53,7 +52,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             logged.unwrap_or_default()
         );
         let mut example = lasting(ctx.note(None, None, [row], text), took);
-        example.more.extend(last_error.map(|error| (LOGGED.into(), error.into())));
+        example.logged = last_error.map(str::to_owned);
         example
     })
 }

@@ -1,6 +1,7 @@
 //! One record was acknowledged at offset 1 and is lost. What the nodes reported meanwhile proves the cause.
 
 use perjury_checker::finding::{Finding, Link};
+use perjury_checker::report::Owner;
 use perjury_checker::{Options, Report, check};
 use perjury_history::{Event, Header, HistoryBuilder};
 use serde_json::{Value, json};
@@ -139,7 +140,8 @@ fn a_case_with_a_rarer_cause_is_a_finding_of_its_own() {
     let counts = report.findings.iter().map(|one| (one.signature.as_str(), one.count));
     assert_eq!(Vec::from_iter(counts), [("acknowledged-early", 2), ("unclean-election", 1)]);
     let examples = report.anomalies["lost-write"].examples.iter();
-    let rarer = examples.filter(|one| one.more["finding"] == "unclean-election");
+    let rarer =
+        examples.filter(|one| one.finding == Some(Owner::Finding("unclean-election".into())));
     assert_eq!(Vec::from_iter(rarer.map(|one| one.key.as_deref())), [Some("t-0")]);
 }
 

@@ -3,7 +3,10 @@
 pub mod diagram;
 
 use self::diagram::Diagram;
+use crate::harm::Harm;
+use crate::party::AtFault;
 use crate::report::Judgement;
+use crate::words;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -43,18 +46,76 @@ pub struct Finding {
     /// that are not Kafka's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diagram: Option<Box<Diagram>>,
+    // In JSON, its first example carries the fields from here on: see the module `json`.
+    /// What it did. Only reports on Kafka's histories have it.
+    #[serde(skip)]
+    pub harm: Option<Harm>,
+    /// Whose fault it is. Only violations in Perjury's own runs have it.
+    #[serde(skip)]
+    pub at_fault: Option<AtFault>,
+    /// What to change in an application, if another finding leads its anomaly.
+    #[serde(skip)]
+    pub remedy: Option<String>,
+    /// The batches of its first case, as the brokers had stored them when the run ended.
+    #[serde(skip)]
+    pub segments: Vec<Dump>,
+    /// Whether its steps come from a capture of the requests.
+    #[serde(skip)]
+    pub captured: bool,
 }
 
 impl Finding {
+    /// A finding that has the name of its anomaly, and neither a cause nor a chain.
+    #[must_use]
+    pub fn new(anomaly: &str, judgement: Judgement, count: u64, why: String) -> Finding {
+        Finding {
+            signature: anomaly.to_owned(),
+            anomaly: anomaly.to_owned(),
+            judgement,
+            count,
+            explains: Vec::new(),
+            cause: None,
+            why,
+            fault: None,
+            missing: Vec::new(),
+            chain: Vec::new(),
+            nodes: Vec::new(),
+            diagram: None,
+            harm: None,
+            at_fault: None,
+            remedy: None,
+            segments: Vec::new(),
+            captured: false,
+        }
+    }
+
     /// Whether it explains the anomaly of this name.
     #[must_use]
     pub fn is_about(&self, anomaly: &str) -> bool {
         self.anomaly == anomaly || self.explains.iter().any(|name| name == anomaly)
     }
+}
 
-    /// The fault that hit between the promise and its breach, as the end of a sentence.
-    pub fn fault(&self) -> Option<String> {
-        self.fault.clone()
+/// Some batches of the replicas that agree on them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Dump {
+    /// The topic-partition.
+    pub key: String,
+    /// Those replicas.
+    pub brokers: Vec<i32>,
+    /// One for each batch, with some of the fields that `kafka-dump-log` prints.
+    pub lines: Vec<String>,
+}
+
+impl Dump {
+    /// Such as "orders-1 on brokers 1 and 2".
+    pub fn place(&self) -> String {
+        format!(
+            "{} on broker{} {}",
+            self.key,
+            if self.brokers.len() == 1 { "" } else { "s" },
+            words::list(&self.brokers)
+        )
     }
 }
 

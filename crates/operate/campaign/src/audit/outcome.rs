@@ -9,8 +9,7 @@ use perjury_checker::{Judgement, Report};
 use perjury_history::tiers::RemoteOffsets;
 use perjury_history::{History, Maintenance};
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
-use perjury_report::harm::{self, Harm};
-use perjury_report::party::AtFault;
+use perjury_report::harm;
 use perjury_report::words::counted;
 use perjury_run::promises::{Promise, broken_by};
 use perjury_store::RunDir;
@@ -166,7 +165,7 @@ fn by_promise(report: &Report, all: &[(Breach, Vec<Promise>)]) -> BTreeMap<Promi
     if let Some(breach) = broken.get_mut(&Promise::Durability)
         && let Some(finding) =
             report.findings.iter().find(|one| Some(&one.signature) == breach.signature.as_ref())
-        && let Some(harm) = Harm::of(report, finding).filter(|harm| harm.records_lost > 0)
+        && let Some(harm) = finding.harm.as_ref().filter(|harm| harm.records_lost > 0)
     {
         breach.harm = Some(counted(
             harm.records_lost,
@@ -210,8 +209,7 @@ pub(super) fn breaches(
     let broken = report.findings.iter().filter(|one| one.judgement == Judgement::Violation);
     let mut all = Vec::from_iter(broken.filter_map(|finding| {
         let cases = harm::cases(report, finding, &finding.anomaly)?;
-        let (published, at_fault) =
-            (harm::published(report, finding), AtFault::of(report, finding));
+        let (published, at_fault) = (harm::published(finding), finding.at_fault.as_ref());
         let breach = Breach {
             run: run.to_owned(),
             anomaly: finding.anomaly.clone(),
@@ -227,9 +225,9 @@ pub(super) fn breaches(
             logged: cases
                 .examples
                 .iter()
-                .find_map(|example| Some(example.more.get(harm::LOGGED)?.as_str()?.to_owned()))
+                .find_map(|example| example.logged.clone())
                 .filter(|_| finding.cause.is_none()),
-            party: at_fault.as_ref().and_then(|one| Some(one.party?.as_str().to_owned())),
+            party: at_fault.and_then(|one| Some(one.party?.as_str().to_owned())),
             at_fault: at_fault.map(|one| one.to_string()),
             published: published.map(|bug| bug.to_string()),
             found_after_ms: Some(at_ms),
@@ -243,7 +241,7 @@ pub(super) fn breaches(
 
 /// The promises that a finding broke. A record that is gone also leaves a gap and a lower end offset, which break no further one.
 fn promises(report: &Report, finding: &Finding, workload: Workload) -> Vec<Promise> {
-    let harm = Harm::of(report, finding).unwrap_or_default();
+    let harm = finding.harm.clone().unwrap_or_default();
     let own = if harm.groups_stuck > 0 {
         Some(Promise::CommittedOffsets)
     } else if harm.records_hidden > 0 && harm.records_lost == 0 {

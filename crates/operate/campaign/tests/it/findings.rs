@@ -5,7 +5,7 @@ use perjury_checker::finding::diagram::Mark;
 use perjury_checker::{Judgement, Report};
 use perjury_history::HistoryBuilder;
 use perjury_history::witness::Testimony;
-use perjury_report::party::{AtFault, Party};
+use perjury_report::party::Party;
 use perjury_run::CheckConfig;
 use perjury_testbed::Bug;
 use std::collections::BTreeSet;
@@ -181,7 +181,7 @@ fn a_broker_that_refuses_a_retry_answers_for_the_copies_of_its_client() {
     let drawn = CheckConfig::default().check(&bare.finish()).findings.remove(0).diagram.unwrap();
     assert!(drawn.events.iter().any(|event| event.label == "has a retry refused"));
     assert_eq!(signatures(report), ["retry-refused"]);
-    assert_eq!(AtFault::of(report, &report.findings[0]).unwrap().party, Some(Party::Broker));
+    assert_eq!(report.findings[0].at_fault.as_ref().unwrap().party, Some(Party::Broker));
 }
 
 #[test]

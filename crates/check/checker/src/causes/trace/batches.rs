@@ -5,7 +5,7 @@ use crate::cold::Order;
 use crate::finding::diagram::{Cell, Excerpt, Mark};
 use crate::finding::{Link, Step};
 use perjury_history::trace::{Batch, Marker, Record, Request, Trace};
-use perjury_report::harm::Dump;
+use perjury_report::finding::Dump;
 
 /// A record in a few words. Its key matters where another record of the case has the same.
 pub(super) fn content(trace: &Trace, record: &Record) -> String {

@@ -17,15 +17,9 @@ use crate::report::Example;
 use crate::{details, words};
 use perjury_history::Kind;
 use perjury_history::trace::{About, Body, Case, Logged, Trace};
-use perjury_report::harm::Harm;
 
 /// Does nothing unless the history has a trace of this very case.
-pub(super) fn retell(
-    ctx: &Context<'_>,
-    finding: &mut Finding,
-    example: &mut Example,
-    harm: &mut Harm,
-) {
+pub(super) fn retell(ctx: &Context<'_>, finding: &mut Finding, example: &mut Example) {
     let case = Case {
         finding: finding.signature.clone(),
         key: example.key.clone(),
@@ -36,13 +30,13 @@ pub(super) fn retell(
         return;
     };
     let (dumps, excerpts): (Vec<_>, Vec<_>) = batches::by_replica(trace).into_iter().unzip();
-    (harm.segments, harm.captured) = (dumps, !trace.requests.is_empty());
+    (finding.segments, finding.captured) = (dumps, !trace.requests.is_empty());
     let mut logs = finding.diagram.as_ref().map(|diagram| diagram.logs.clone()).unwrap_or_default();
     if excerpts.len() > 1 {
         logs = excerpts;
     }
     forget_bystander(ctx, finding, example);
-    if harm.captured || !trace.logged.is_empty() {
+    if finding.captured || !trace.logged.is_empty() {
         if let Some(((key, offset), read)) = details::older_value(example)
             .zip(finding.chain.iter_mut().rfind(|link| link.step == Step::Read))
             && let Some(row) = read.op.and_then(|op| usize::try_from(op).ok())

@@ -138,11 +138,11 @@ fn of_findings(report: &Report) -> Vec<Counted> {
             || Harm { cases: [(finding.anomaly.clone(), finding.count)].into(), ..Harm::default() };
         let cases = perjury_report::harm::cases(report, finding, &finding.anomaly);
         (
-            Harm::of(report, finding).unwrap_or_else(only_cases),
+            finding.harm.clone().unwrap_or_else(only_cases),
             cases.map(|all| places(&all)).unwrap_or_default(),
         )
     };
-    let total = report.findings.iter().map(|one| own(one).0).fold(Harm::default(), Harm::and);
+    let total = report.findings.iter().fold(Harm::default(), |total, one| total.and(&own(one).0));
     for (harm, places) in report.findings.iter().map(own).chain([(total, Vec::new())]) {
         let figures = [
             ("lost", harm.records_lost),

@@ -7,7 +7,6 @@ use perjury_checker::finding::{Finding, Link, Step};
 use perjury_checker::ledger::{Ledger, OffsetRanges, Tone};
 use perjury_checker::report::Anomaly;
 use perjury_checker::{Report, Verdict};
-use perjury_report::harm::Harm;
 
 pub(super) fn untrue(reader: &Reader<'_>) -> Vec<String> {
     let report = reader.report;
@@ -94,7 +93,7 @@ fn of_anomaly(anomaly: &Anomaly) -> impl Iterator<Item = &'static str> {
 
 fn of_finding(report: &Report, finding: &Finding) -> impl Iterator<Item = &'static str> {
     let anomaly = report.anomalies.get(&finding.anomaly);
-    let cases = |one: &Finding| Harm::of(report, one)?.cases.get(&finding.anomaly).copied();
+    let cases = |one: &Finding| one.harm.as_ref()?.cases.get(&finding.anomaly).copied();
     let sharing = report.findings.iter().filter(|one| one.is_about(&finding.anomaly));
     let in_findings: u64 = sharing.map(|one| cases(one).unwrap_or(one.count)).sum();
     unless([

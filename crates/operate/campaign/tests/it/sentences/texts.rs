@@ -7,6 +7,7 @@ use perjury_checker::finding::diagram::Cell;
 use perjury_checker::finding::{Finding, Step};
 use perjury_checker::report::Example;
 use perjury_render::Export;
+use perjury_report::harm::first_example;
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -110,6 +111,12 @@ fn ticket(report: &Report) -> String {
 fn of_example(reader: &Reader<'_>, example: &Example) -> BTreeSet<i64> {
     let mut known = reader.facts.integers_of(example.ops.iter().copied());
     known.extend(integers(&json!([example.key, example.offset, example.value, example.more])));
+    known.extend(integers(&json!([example.logged, example.finding])));
+    for finding in &reader.report.findings {
+        if first_example(reader.report, finding) == Some(example) {
+            known.extend(integers(&json!([finding.harm, finding.at_fault, finding.segments])));
+        }
+    }
     // A step of this size passes over one record less.
     known.extend(example.more.get("delta").and_then(|delta| Some(delta.as_i64()?.abs() - 1)));
     known
@@ -147,11 +154,7 @@ fn omissions(report: &Report, ticket: &str) -> Vec<String> {
     let mut all = Vec::new();
     // Beside other findings, a ticket has the records of its own.
     let is_apart = perjury_report::harm::first_only(report).findings.len() < report.findings.len();
-    let own = report
-        .findings
-        .first()
-        .filter(|_| is_apart)
-        .and_then(|first| perjury_report::harm::Harm::of(report, first));
+    let own = report.findings.first().filter(|_| is_apart).and_then(|first| first.harm.as_ref());
     let (lost, duplicated) = own.map(|harm| (harm.records_lost, harm.records_duplicated)).unzip();
     for (what, total, own) in
         [("lost", ledger.fates.lost, lost), ("duplicated", ledger.fates.duplicated, duplicated)]
