@@ -26,10 +26,10 @@ fn commit() -> Option<String> {
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     let commit = commit().unwrap_or_else(|| "unknown".to_owned());
-    let features = std::env::var("CARGO_CFG_FEATURE").unwrap_or_default().replace(',', " ");
-    // Programs look for `tls` here, and every build has it.
-    let others = features.split(' ').filter(|name| !["", "default", "tls"].contains(name));
-    let features = std::iter::once("tls").chain(others).collect::<Vec<_>>().join(" ");
+    let features = std::env::var("CARGO_CFG_FEATURE").unwrap_or_default();
+    let features =
+        Vec::from_iter(features.split(',').filter(|name| !["", "default"].contains(name)));
+    let features = if features.is_empty() { "none".to_owned() } else { features.join(" ") };
     let version = env!("CARGO_PKG_VERSION");
     println!("cargo::rustc-env=PERJURY_VERSION={version} (commit {commit}, features: {features})");
 }

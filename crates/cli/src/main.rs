@@ -12,7 +12,6 @@ mod build_label;
 mod causes;
 mod commands;
 mod consent;
-mod deprecated;
 mod disk;
 mod exit;
 mod fail_on;
@@ -196,7 +195,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Reads the command line, and names the successors of its deprecated options.
+/// Reads the command line.
 fn parse() -> Result<Args, clap::Error> {
     let (mut command, mut words) = (help::command(), std::env::args_os().collect::<Vec<_>>());
     // The options before a command take no values. An alias of clap's cannot carry an argument.
@@ -204,12 +203,7 @@ fn parse() -> Result<Args, clap::Error> {
     if let Some(at) = first.map(|at| at + 1).filter(|at| words[*at] == commands::explain::FAULTS) {
         words.insert(at, "explain".into());
     }
-    let found = command.try_get_matches_from_mut(&words)?;
-    // The short help hides aliases that are not deprecated, so the notes need the options as they are defined.
-    deprecated::options(&help::manual(), &found, &words)
-        .iter()
-        .for_each(|line| deprecated::say(line));
-    Args::from_arg_matches(&found)
+    Args::from_arg_matches(&command.try_get_matches_from_mut(&words)?)
 }
 
 /// Ends this process when its standard input does.

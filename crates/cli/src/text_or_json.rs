@@ -5,13 +5,10 @@ pub(crate) struct TextOrJson {
     /// Format of the output.
     #[arg(short, long, default_value = "text", value_parser = ["text", "json"])]
     output: String,
-    /// Deprecated: the same as --output json.
-    #[arg(long, hide = true, conflicts_with = "output")]
-    json: bool,
 }
 
 impl TextOrJson {
     pub(crate) fn is_json(&self) -> bool {
-        self.json || self.output == "json"
+        self.output == "json"
     }
 }

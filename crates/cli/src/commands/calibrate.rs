@@ -72,7 +72,7 @@ pub(crate) struct Args {
     #[arg(long)]
     parallel: Option<NonZeroUsize>,
     /// Scale all durations by this percentage. Raise it on a slow or busy machine.
-    #[arg(long, alias = "pace", default_value_t = 100, value_name = "PERCENT")]
+    #[arg(long, default_value_t = 100, value_name = "PERCENT")]
     time_scale: u32,
     /// Keep all runs [default: only the runs with an unexpected verdict, cause or ledger].
     #[arg(long)]

@@ -48,7 +48,7 @@ pub(crate) struct EvidenceArgs {
     redact: Redaction,
     /// Include your record values, keys, topics and host names, which otherwise become pseudonyms. Also include your command lines, your
     /// programs' output and all properties, which may contain secrets: Perjury shows those and asks first.
-    #[arg(long, alias = "include-application")]
+    #[arg(long)]
     include_private: bool,
     /// Include the private data of --include-private without showing it or asking.
     #[arg(short, long, requires = "include_private")]

@@ -350,7 +350,7 @@ fn mistakes_are_named_before_anything_starts() {
         ("audit|--show|nothing", "no audit"),
         ("run|--cluster|kafka|--upgrade-to|4.4.0", "--cluster-version"),
         ("run|--schedule|kill on end-txn for 1s", "--workload txn"),
-        ("run|--schedule|kill on ack for 1s|--network|host", "--network proxy"),
+        ("run|--schedule|kill on ack for 1s|--network|direct", "--network proxy"),
         ("run|--target|involved", "needs an event"),
         ("run|--faults|reassign", "--cluster kafka"),
         ("run|-b|127.0.0.1:1|--faults|transfer-leadership", "--i-own-this-cluster"),

@@ -18,7 +18,7 @@ fn a_plan_from_elsewhere_is_shown_and_starts_nothing_unasked() {
     let (path, trace) = program(folder.path());
     let store = folder.path().join("store");
     let (path, store) = (path.to_str().unwrap(), store.to_str().unwrap());
-    let dry = ["run", "--dry-run", "--cluster", "chronik", "--binary", path, "--network", "host"];
+    let dry = ["run", "--dry-run", "--cluster", "chronik", "--binary", path, "--network", "direct"];
     let plan = folder.path().join("plan.json");
     std::fs::write(&plan, stdout(&perjury(&dry))).unwrap();
     let campaign = folder.path().join("plan.toml");
@@ -51,7 +51,7 @@ fn a_cluster_is_chosen_by_the_name_under_which_this_machine_describes_it() {
     std::fs::write(&clusters, "[mine]\ncluster = \"chronik\"\nbinary = \"server\"\nnodes = 1\n")
         .unwrap();
     let run = |cluster: &str| {
-        let words = ["run", "--dry-run", "--network", "host", "--cluster", cluster];
+        let words = ["run", "--dry-run", "--network", "direct", "--cluster", cluster];
         ended(binary().env("PERJURY_CLUSTERS", &clusters).args(words))
     };
     let plan: serde_json::Value = serde_json::from_slice(&run("mine").stdout).unwrap();

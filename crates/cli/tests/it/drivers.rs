@@ -259,7 +259,7 @@ fn the_doctor_forms_the_testbed_and_names_what_is_missing_elsewhere() {
     let _turn = turn();
     let store = tempfile::tempdir().unwrap();
     let at = ["--store", store.path().to_str().unwrap()];
-    let output = ended(binary().args(["doctor", "--json"]).args(at));
+    let output = ended(binary().args(["doctor", "--output=json"]).args(at));
     let found: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(output.status.code(), Some(0), "{found:#}");
     assert!(found["formation_ms"].as_u64().is_some(), "{found:#}");
@@ -295,7 +295,7 @@ fn faults_without_rights(args: &[&str]) -> Option<Value> {
         command = std::process::Command::new("setpriv");
         command.args(["--reuid", "65534", "--regid", "65534", "--clear-groups", perjury]);
     }
-    command.args(["doctor", "--no-start", "--json", "--store", "/nowhere"]).args(args);
+    command.args(["doctor", "--no-start", "--output=json", "--store", "/nowhere"]).args(args);
     let output = ended_if_started(&mut command, Duration::from_secs(60)).ok()?;
     // The exit codes of setpriv when it cannot become that user or start the program. A failing doctor is no reason to skip the test.
     if matches!(output.status.code(), Some(126 | 127)) {
@@ -349,7 +349,12 @@ fn nodes_do_not_inherit_the_secrets_of_clients() {
     std::fs::set_permissions(&node, std::fs::Permissions::from_mode(0o755)).unwrap();
     let output = ended(
         binary()
-            .args(["doctor", "--json", "--store", dir.path().join("store").to_str().unwrap()])
+            .args([
+                "doctor",
+                "--output=json",
+                "--store",
+                dir.path().join("store").to_str().unwrap(),
+            ])
             .args(["--binary", node.to_str().unwrap(), "-X", "sasl.password=env:THE_PASSWORD"])
             .envs([("THE_PASSWORD", "hunter2"), ("NO_SECRET", "inherited")]),
     );

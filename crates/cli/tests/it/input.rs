@@ -109,7 +109,7 @@ fn a_dry_run_fails_on_the_files_that_would_stop_the_run() {
         &["--known"],
     ] {
         let words =
-            [&["run", "--store", &store, "--network", "host"][..], names, &[missing.as_str()]]
+            [&["run", "--store", &store, "--network", "direct"][..], names, &[missing.as_str()]]
                 .concat();
         let (real, dry) = (perjury(&words), perjury(&[&words[..], &["--dry-run"]].concat()));
         let said = stderr(&dry);

@@ -215,7 +215,7 @@ fn a_broker_with_another_id_than_its_layout_is_not_waited_for() {
         save(folder.path(), &format!("[commands]\nrun = {run_as_1:?}\n[[node]]\nid = 7\n"));
     let ran = run(
         &folder.path().join("store"),
-        &["--cluster", "command", "--layout", &layout, "--formation-limit", "10m"],
+        &["--cluster", "command", "--layout", &layout, "--formation-time-limit", "10m"],
     );
     assert_eq!(ran.code, 2);
     assert!(

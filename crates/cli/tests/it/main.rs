@@ -12,7 +12,6 @@ mod clients;
 mod consent;
 mod containers;
 mod convert;
-mod deprecated;
 mod divided;
 mod drivers;
 mod ending;

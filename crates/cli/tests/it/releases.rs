@@ -150,7 +150,8 @@ fn holds(new: &Value, old: &Value) -> bool {
 #[test]
 fn stores_are_listed_with_their_findings() {
     for release in releases("store") {
-        let listed: Vec<Value> = serde_json::from_str(&release.says(&["runs", "--json"])).unwrap();
+        let listed: Vec<Value> =
+            serde_json::from_str(&release.says(&["runs", "--output=json"])).unwrap();
         let (findings, known) = (release.says(&["findings"]), release.copy.path().join("known"));
         fs::write(&known, &findings).unwrap();
         for (id, run) in release.runs() {

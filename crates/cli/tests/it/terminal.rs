@@ -92,7 +92,7 @@ fn runs_are_listed_with_their_loss_and_opened() {
     let listed = on_terminal(&["runs", "lossy", "--store", store.to_str().unwrap()], "");
     assert!(listed.contains(&format!("{AMBER}1 lost")) && !listed.contains("twice"), "{listed:?}");
     let all: Value =
-        serde_json::from_slice(&ended(&mut in_store(&["runs", "--json"])).stdout).unwrap();
+        serde_json::from_slice(&ended(&mut in_store(&["runs", "--output=json"])).stdout).unwrap();
     assert_eq!(all.as_array().unwrap().len(), 2);
 
     let link = |run: &std::path::Path| {
@@ -145,7 +145,7 @@ fn help_begins_with_examples_and_keeps_rare_options_for_its_long_form() {
     assert!(long.contains("[alias: --faults]") && long.contains("loss, duplicates"), "{long}");
     assert!(!short.contains("--own-clock") && long.contains("--own-clock"));
     let version = stdout(&perjury(&["--version"]));
-    assert!(version.contains("(commit ") && version.contains("features: tls"), "{version}");
+    assert!(version.contains("(commit ") && version.contains("features: buckets"), "{version}");
 }
 
 #[test]

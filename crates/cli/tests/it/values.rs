@@ -43,7 +43,7 @@ fn no_output_commands_a_workflow_or_a_terminal() {
         vec!["check", path, "--explain", "--keep", "a", "--store", store],
         vec!["shrink", path],
         vec!["runs", "--store", store],
-        vec!["findings", "--store", store, "--json"],
+        vec!["findings", "--store", store, "--output=json"],
         vec!["evidence", path, "-o", bundle, "--include-private"],
         vec!["verify", bundle],
     ];

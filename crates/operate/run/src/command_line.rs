@@ -43,7 +43,7 @@ pub fn command_line(plan: &RunPlan, clusters: &Clusters) -> Option<String> {
         (plan.cluster.placement, crate::defaults::placement(&plan.cluster, &plan.worker));
     if needed.proxy && !had.proxy {
         settings.network =
-            Some(if needed.namespaces { Network::Namespaces } else { Network::Host });
+            Some(if needed.namespaces { Network::Namespaces } else { Network::Direct });
     } else if had.has_proxy_between_nodes() && !needed.proxy {
         // Namespaces need root, so the command asks for them only if its faults do.
         settings.network = Some(if needed.namespaces { Network::Both } else { Network::Proxy });

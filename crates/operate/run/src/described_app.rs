@@ -124,7 +124,7 @@ impl Settings {
             app: None,
             nodes: Some(1),
             // Each trial puts a proxy of its own in front of its cluster.
-            network: Some(crate::Network::Host),
+            network: Some(crate::Network::Direct),
             nemesis: Some(vec!["none".into()]),
             cluster_set: Some(Pair::all(&broker_settings(&app)).into_iter().chain(own).collect()),
             ..self.clone()

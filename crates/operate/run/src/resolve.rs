@@ -413,7 +413,7 @@ impl Settings {
         place.only_clients &= network == Network::Auto;
         match network {
             Network::Auto => {}
-            Network::Host => (place.namespaces, place.proxy) = (false, false),
+            Network::Direct => (place.namespaces, place.proxy) = (false, false),
             Network::Namespaces => (place.namespaces, place.proxy) = (true, false),
             Network::Proxy => (place.namespaces, place.proxy) = (false, true),
             Network::Both => (place.namespaces, place.proxy) = (true, true),

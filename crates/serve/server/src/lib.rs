@@ -470,7 +470,6 @@ async fn look_at_all(index: Arc<Index>) {
 }
 
 /// The routes under `/api/v1`, each with its description.
-#[expect(deprecated, reason = "deprecated routes are still served")]
 fn api() -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
         .routes(routes!(routes::runs::list))
@@ -491,7 +490,6 @@ fn api() -> OpenApiRouter<AppState> {
         .routes(routes!(routes::evidence::evidence))
         .routes(routes!(routes::evidence::report))
         .routes(routes!(routes::evidence::ticket, routes::evidence::file_ticket))
-        .routes(routes!(routes::evidence::markdown))
         .routes(routes!(routes::findings::list, routes::findings::decide))
         .routes(routes!(routes::campaigns::replay))
         .routes(routes!(routes::campaigns::shrink))

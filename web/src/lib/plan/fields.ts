@@ -78,7 +78,6 @@ export function fieldsOf(schema: JsonObject): Field[] {
     const inner: [JsonObject, string][] = [];
     for (const [name, raw] of Object.entries(properties)) {
       const at = resolved(raw, schema);
-      if (at["deprecated"] === true) continue;
       const items = resolved(at["items"], schema);
       const text = typeof at["description"] === "string" ? at["description"] : "";
       found.push({

@@ -70,10 +70,6 @@ describe("the fields of a schema", () => {
     ]);
     expect(fields[0]).toMatchObject({ required: true, text: "What it is called." });
   });
-  it("leaves out deprecated keys and their tables", () => {
-    const old = { deprecated: true, properties: { inner: { type: "string" } } };
-    expect(fieldsOf({ properties: { old, kept: { type: "string" } } }).map((f) => f.name)).toEqual(["kept"]);
-  });
   it("offers a line that sets one", () => {
     expect(fields.map(sample).slice(0, 5)).toEqual([
       'name = ""',

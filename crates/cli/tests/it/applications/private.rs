@@ -80,15 +80,14 @@ fn a_secret_anywhere_in_commands_environment_or_files_leaves_only_on_request() {
             assert_eq!(sent.lines().find(|line| line.contains(secret)), None, "{secret}");
         }
 
-        let include =
-            ["evidence", "store/latest", "-o", "all.zip", "--include-application", "--yes"];
+        let include = ["evidence", "store/latest", "-o", "all.zip", "--include-private", "--yes"];
         let preview = said(home, &[], &include[..5], 254);
         assert!(!home.join("all.zip").exists());
         said(home, &[], &include, 0);
         let bundle = OpenedBundle::open(fs::read(home.join("all.zip")).unwrap(), "").unwrap();
         assert!(text(bundle.content("report.md").unwrap()).contains("perjury app --run"));
         assert!(said(home, &[], &["replay", "e.zip", "--yes"], 254).contains("--include-private"));
-        let link = shared(home, r#"{"hours":1,"include_application":true}"#);
+        let link = shared(home, r#"{"hours":1,"include_private":true}"#);
         for whole in [preview, text(fs::read(home.join("all.zip")).unwrap()), link] {
             assert!(
                 [run, reset, effects, value, filed].iter().all(|secret| whole.contains(*secret))

@@ -148,7 +148,7 @@ fn a_loss_is_explained_recounted_replayed_and_packed() {
     );
     for options in [
         &["--redact", "hosts", "-o", "hosts.zip"][..],
-        &["--include-application", "--yes", "-o", "loss.zip"],
+        &["--include-private", "--yes", "-o", "loss.zip"],
     ] {
         said(&[&["evidence", "store/latest"], options].concat(), 0);
         said(&["verify", options[options.len() - 1]], 0);

@@ -55,8 +55,6 @@ pub(crate) fn shared(home: &Path, request: &str) -> String {
     let routes = routes.filter_map(|route| route.strip_prefix("/api/v1/runs/{name}/{time}"));
     let routes = routes.filter(|route| !route.contains('{'));
     let more = [
-        "/evidence?include_application=true",
-        "/ticket?include_application=true",
         "/evidence?include_private=true",
         "/ticket?include_private=true",
         "/operations?process=nemesis",

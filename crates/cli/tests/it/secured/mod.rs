@@ -64,7 +64,7 @@ fn completed(store: &Path, args: &str) -> (Value, String) {
 
 /// Has an administrator run the commands that the doctor prints for alice's prefix.
 fn allow(broker: &Broker, store: &Path, alice: &str) {
-    let output = told(store, &format!("doctor --no-start --json {alice}"));
+    let output = told(store, &format!("doctor --no-start --output json {alice}"));
     let found: Value =
         serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", stderr(&output)));
     assert_eq!(found["steps"][2]["how"], "alice by SCRAM-SHA-512");

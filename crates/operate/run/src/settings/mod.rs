@@ -45,10 +45,10 @@ pub const CHECKS: &str = "Checks";
 pub enum Network {
     /// Put a proxy between clients and nodes, which captures their traffic. Also use network namespaces if the faults need them and Perjury runs as root.
     Auto,
-    /// Run everything on the host's network, without the proxy, so no traffic is captured. Also called direct.
-    #[serde(alias = "direct")]
-    #[value(alias = "direct")]
-    Host,
+    /// Run everything on the host's network, without the proxy, so no traffic is captured.
+    // Stored campaigns and timetables may have the other name.
+    #[serde(alias = "host")]
+    Direct,
     /// A network namespace for each node. Needs root.
     Namespaces,
     /// Clients reach nodes through a proxy that understands Kafka's protocol.
@@ -153,7 +153,7 @@ settings! {
     topic_prefix: String = read(|plan| plan.cluster.topic_prefix.clone()),
 
     /// How long the cluster may take to become ready [default: 30s, more for clusters that start slowly].
-    #[arg(long, alias = "formation-limit", value_name = "DURATION", help_heading = CLUSTER)]
+    #[arg(long, value_name = "DURATION", help_heading = CLUSTER)]
     formation_time_limit: Span = stored!(cluster.formation_limit_ms),
 
     /// What the clients do [default: queue]. `perjury workloads` lists the choices.

@@ -21,6 +21,8 @@ static FIELD_BY_NAME: LazyLock<BTreeMap<String, &'static str>> = LazyLock::new(|
             option.get_long().into_iter().chain(option.get_all_aliases().unwrap_or_default());
         all.extend(names.map(|name| (name.replace('-', "_"), field)));
     }
+    // Stored campaigns and timetables may have this key.
+    all.insert("formation_limit".to_owned(), "formation_time_limit");
     all
 });
 
@@ -111,6 +113,12 @@ mod tests {
         let fields = "nemesis = ['pause']\nnodes = 5\ntime_limit = 9\nbugs = ['x']\nmin_insync_replicas = 1\nfirst_offset = 7";
         assert_eq!(read(aliases), read(fields));
         assert_eq!(read(aliases).unwrap().names().len(), 6);
+    }
+
+    #[test]
+    fn a_stored_plan_may_have_former_names() {
+        let stored = read("formation_limit = '7s'\nnetwork = 'host'").unwrap();
+        assert_eq!(Ok(stored), read("formation_time_limit = '7s'\nnetwork = 'direct'"));
     }
 
     #[test]

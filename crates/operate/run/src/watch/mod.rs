@@ -157,7 +157,7 @@ impl Wanted {
             shape: Some(Shape::OneByOne),
             workload: Some(crate::Workload::Queue),
             nemesis: Some(vec!["none".into()]),
-            network: Some(crate::Network::Host),
+            network: Some(crate::Network::Direct),
             ..self.settings.clone()
         };
         // Java's default, so that a send outlasts a restart. A client file may set its own.

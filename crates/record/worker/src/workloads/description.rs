@@ -11,7 +11,7 @@ use serde::Serialize;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
-/// The description of a workload. `perjury workloads --json` prints the first five fields.
+/// The description of a workload. `perjury workloads --output json` prints the first five fields.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct Description {
     /// Its name, as in `--workload`.

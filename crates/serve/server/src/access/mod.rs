@@ -239,7 +239,7 @@ impl AppState {
         let bearer = |token: TokenInfo| Caller {
             role: Some(token.role),
             token: Some(token.id().to_owned()),
-            is_restricted: token.run.is_some() && !token.include_application,
+            is_restricted: token.run.is_some() && !token.include_private,
             only: token.run,
             ..nobody.clone()
         };

@@ -61,9 +61,9 @@ pub struct TokenInfo {
     /// The one run that it shows, `<name>/<time>`, where it is a link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// Whether a link also shows private text. The name is that in stored tokens.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub include_application: bool,
+    /// Whether a link also shows private text.
+    #[serde(rename = "include_application", default, skip_serializing_if = "std::ops::Not::not")]
+    pub include_private: bool,
     /// When it expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<DateTime<Utc>>,
@@ -178,12 +178,12 @@ impl Tokens {
         run: &str,
         maker: Option<&str>,
         expires: DateTime<Utc>,
-        include_application: bool,
+        include_private: bool,
     ) -> Result<NewToken, TokenError> {
         let mut made = new("", Role::Read);
         made.info.name = format!("link-{}", &made.info.id()[..12]);
         made.info.run = Some(run.to_owned());
-        made.info.include_application = include_application;
+        made.info.include_private = include_private;
         made.info.expires = Some(expires);
         made.info.maker = maker.map(str::to_owned);
         let mut passing = self.passing.lock();
@@ -285,7 +285,7 @@ fn new(name: &str, role: Role) -> NewToken {
         role,
         created: Utc::now(),
         run: None,
-        include_application: false,
+        include_private: false,
         expires: None,
         maker: None,
         sha256: hash(&secret),

@@ -34,8 +34,6 @@ pub(crate) struct EvidenceQuery {
     redact: Option<String>,
     /// Whether to include the user's records and names, command lines, programs' output and all properties, which may hold secrets.
     include_private: Option<bool>,
-    /// Deprecated: use `include_private`.
-    include_application: Option<bool>,
 }
 
 /// Creates one file of evidence, and returns its name and its bytes.
@@ -72,7 +70,7 @@ async fn exported(
     let root = state.store.root().canonicalize().map_err(broken)?;
     let mut args = Vec::from_iter(command.iter().chain([&redact]).chain(&anomaly).map(OsStr::new));
     args.extend([OsStr::new("--store"), root.as_os_str()]);
-    if is_included(caller, query.include_private.or(query.include_application))? {
+    if is_included(caller, query.include_private)? {
         args.extend(["--include-private", "--yes"].map(OsStr::new));
     }
     // The name of a run may begin as an option does.
@@ -159,8 +157,6 @@ pub(crate) struct TicketQuery {
     redact: Option<String>,
     /// Whether to include the user's records and names, command lines, programs' output and all properties, which may hold secrets.
     include_private: Option<bool>,
-    /// Deprecated: use `include_private`.
-    include_application: Option<bool>,
 }
 
 /// The report as a ticket.
@@ -219,7 +215,7 @@ pub(crate) async fn file_ticket(
     // Only the browser knows under which address this server is reached.
     let origin = headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok());
     let origin = origin.filter(|origin| origin.starts_with("http") && !origin.contains('['));
-    let audience = match query.include_private.or(query.include_application) {
+    let audience = match query.include_private {
         Some(true) => Audience::Trusted,
         _ => Audience::Public,
     };
@@ -235,26 +231,13 @@ pub(crate) async fn file_ticket(
     Ok(Json(FiledTicket { url }))
 }
 
-/// Deprecated: the `text` of `…/ticket`.
-#[utoipa::path(get, path = "/runs/{name}/{time}/markdown", tag = "runs", params(("name", description = "the run's name"), ("time", description = "the run's time"), TicketQuery),
-    responses((status = 200, description = "text", content_type = "text/plain")))]
-#[deprecated = "use `ticket`"]
-pub(crate) async fn markdown(
-    State(state): State<AppState>,
-    Extension(caller): Extension<Caller>,
-    InSharedRun { run, .. }: InSharedRun,
-    QueryParams(query): QueryParams<TicketQuery>,
-) -> Result<String, ApiError> {
-    Ok(drawn(&state, &caller, &run, query).await?.text)
-}
-
 async fn drawn(
     state: &AppState,
     caller: &Caller,
     run: &RunDir,
     query: TicketQuery,
 ) -> Result<Ticket, ApiError> {
-    let TicketQuery { flavor, anomaly, redact, include_private, include_application } = query;
+    let TicketQuery { flavor, anomaly, redact, include_private } = query;
     let (flavor, anomaly) = (given(flavor), given(anomaly));
     let draw: fn(&Export<'_>) -> String = match flavor.as_deref() {
         None | Some("github") => |export| export.markdown(),
@@ -265,16 +248,16 @@ async fn drawn(
         }
     };
     if anomaly.is_some() {
-        let query = EvidenceQuery { anomaly, redact, include_private, include_application };
+        let query = EvidenceQuery { anomaly, redact, include_private };
         return preview(state, caller, run, query, flavor.as_deref()).await;
     }
     let (redact, id) = (given(redact), run.id());
-    let filter = match is_included(caller, include_private.or(include_application))? {
+    let filter = match is_included(caller, include_private)? {
         true => Filter::including_private(),
         false => filter_of(&state.store.run_dir(id)?)?,
     };
     let (mut export, shown, attachment) = if redact.is_some() || filter.needs_rows() {
-        let query = EvidenceQuery { anomaly: None, redact, include_private, include_application };
+        let query = EvidenceQuery { anomaly: None, redact, include_private };
         of_bundle(state, caller, run, query).await?
     } else {
         let (checked, header) = stored(state, caller, run).await?;

@@ -181,9 +181,6 @@ pub(crate) struct Share {
     /// Whether it also shows the user's command lines, their programs' output and all properties, which may hold secrets.
     #[serde(default)]
     include_private: bool,
-    /// Deprecated: use `include_private`.
-    #[serde(default)]
-    include_application: bool,
 }
 
 /// A link that shows one run.
@@ -267,7 +264,7 @@ pub(crate) async fn share(
         &run.id().to_string(),
         caller.token.as_deref(),
         expires,
-        share.include_private || share.include_application,
+        share.include_private,
     )?;
     Ok(Json(SharedLink { url: format!("/share/{}", link.secret), expires: format_time(expires) }))
 }

@@ -10,7 +10,6 @@ async fn what_cannot_be_had_says_what_to_ask_for() {
         ("/evidence?redact=names", StatusCode::BAD_REQUEST),
         ("/report.html?anomaly=G2", StatusCode::UNPROCESSABLE_ENTITY),
         ("/ticket?flavor=trac", StatusCode::BAD_REQUEST),
-        ("/markdown?flavor=trac", StatusCode::BAD_REQUEST),
     ] {
         let answer = served.get(&format!("{RUN}{part}")).await;
         assert_eq!(answer.status, status, "{part}");
@@ -23,17 +22,4 @@ async fn what_cannot_be_had_says_what_to_ask_for() {
         assert!(title.chars().count() <= 80 && !title.is_empty(), "{title}");
         assert!(text.contains("perjury verify ") && !text.contains("Attached"), "{text}");
     }
-}
-
-#[tokio::test]
-async fn the_deprecated_route_markdown_is_the_text_of_the_ticket() {
-    let served = Served::with_runs();
-    for query in ["", "?flavor=jira"] {
-        let ticket = served.ok(&format!("{RUN}/ticket{query}")).await;
-        let answer = served.get(&format!("{RUN}/markdown{query}")).await;
-        assert_eq!(answer.header("content-type"), "text/plain; charset=utf-8");
-        assert_eq!(String::from_utf8(answer.bytes).unwrap(), ticket["text"]);
-    }
-    let paths = &perjury_server::openapi().unwrap()["paths"];
-    assert_eq!(paths["/api/v1/runs/{name}/{time}/markdown"]["get"]["deprecated"], true);
 }

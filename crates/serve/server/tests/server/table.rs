@@ -117,7 +117,6 @@ fn rows_of_runs() -> Vec<Row> {
         read_run("/report.html", 422, "?anomaly=nothing"),
         read_run("/records.csv", 422, "?anomaly=nothing"),
         read_run("/ticket", 200, ""),
-        read_run("/markdown", 200, ""),
         read_run("/findings", 422, ""),
         row("get", files, "/api/v1/runs/lost/20261123T120431.207Z/files/report.json", READ, 200)
             .elsewhere("/api/v1/runs/lost/20261123T120431.207Z/files/..%2f..%2fsecret", 404),
