@@ -40,15 +40,17 @@ pub(crate) struct ReadingArgs {
 impl ReadingArgs {
     /// How to read for a check with these options.
     pub(crate) fn reading(&self, options: &Options) -> Reading {
-        let mut reading = Reading::in_format(self.format);
-        reading.patterns.clone_from(&self.pattern);
-        reading.columns.clone_from(&self.column);
-        reading.roles.clone_from(&self.role);
-        reading.threads = perjury_formats::cores();
-        reading.time_unit = self.time_unit;
-        reading.sub_via.clone_from(&options.sub_via);
-        reading.whole_values = options.assumed().get(&Claim::WholeValues) == Some(&true);
-        reading
+        Reading {
+            format: self.format,
+            named: Vec::new(),
+            patterns: self.pattern.clone(),
+            columns: self.column.clone(),
+            roles: self.role.clone(),
+            sub_via: options.sub_via.clone(),
+            whole_values: options.assumed().get(&Claim::WholeValues) == Some(&true),
+            time_unit: self.time_unit,
+            threads: perjury_formats::cores(),
+        }
     }
 }
 

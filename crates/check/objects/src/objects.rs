@@ -27,7 +27,7 @@ pub enum Object {
 /// The claim that registers began at 0 goes before both.
 fn meaning(history: &History, model: ModelName, claims: Claims) -> linearizable::Options {
     let (initial, failed_cas) = match formats::source(history) {
-        Some(formats::Format::EtcdLog) => (Initial::Nil, FailedCas::Differs),
+        Some(formats::FileFormat::EtcdLog) => (Initial::Nil, FailedCas::Differs),
         _ => (Initial::Infer, FailedCas::Nothing),
     };
     let is_zeroed = claims.has(Claim::ZeroedRegisters)

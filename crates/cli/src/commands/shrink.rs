@@ -68,7 +68,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let inputs = [located];
     let out = args.out.as_deref().map(|path| OutFile::new(path, &inputs)).transpose()?;
     let check_config = args.check_config.check_config([])?;
-    let (mut history, path) = check::read(&inputs, Reading::in_format(args.format))?;
+    let (mut history, path) = check::read(&inputs, Reading::from(args.format))?;
     check::note_options(&history.header);
     let options = check_config.options_for(&history.header);
     // The small history shows its anomaly under these options.

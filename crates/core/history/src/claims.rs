@@ -3,7 +3,7 @@
 //! A rule that argues from absence ("nobody sent this", "nothing moved the consumer") is right only if the history would show the thing.
 //! A [`Claim`] says that it would. The header states claims, a format implies some, and a user may add or withdraw them.
 
-use crate::formats::{Format, SOURCE};
+use crate::formats::{FileFormat, SOURCE};
 use crate::header::Header;
 use crate::read_error::excerpt;
 use schemars::JsonSchema;
@@ -120,12 +120,12 @@ impl Claim {
     }
 
     /// Whether a history of this format makes the claim without stating it. No format is the native one, or Jepsen's.
-    fn follows_from(self, format: Option<Format>) -> bool {
+    fn follows_from(self, format: Option<FileFormat>) -> bool {
         match (self, format) {
             (Claim::DefiniteFailures | Claim::UniqueValues | Claim::SendOrder, _) => false,
-            (Claim::ZeroedRegisters, _) => format == Some(Format::TxnText),
+            (Claim::ZeroedRegisters, _) => format == Some(FileFormat::TxnText),
             // A program prints what it did, in order, and knows nothing of other programs.
-            (_, Some(Format::Verifiable)) => {
+            (_, Some(FileFormat::Verifiable)) => {
                 matches!(self, Claim::OneConsumer | Claim::OneClock | Claim::Ended)
             }
             _ => true,

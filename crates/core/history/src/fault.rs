@@ -1,6 +1,5 @@
 //! The kinds of faults and their possible effects on a cluster.
 
-pub use crate::closed::FaultKind;
 use crate::fault_cost::{
     CUTS_OFF, DataLoss, FaultCost, KILLS, NOTHING, ProcessEffect, RESTARTS, STOPS,
 };

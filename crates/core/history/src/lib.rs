@@ -40,8 +40,6 @@ pub mod wellformed;
 pub mod wire;
 pub mod witness;
 
-mod closed;
-mod deprecated;
 pub mod errors;
 mod event_json;
 mod extras;
@@ -67,16 +65,15 @@ pub use event::{
     Event, F, Kind, Mop, OpError, Payload, PolledKey, Process, Record, RecordMeta, Scalar,
 };
 pub use extras::ExtraCache;
-pub use fault::{FaultDomain, FaultKind, FaultType, may_take_data};
+pub use fault::{FaultDomain, FaultType, may_take_data};
 pub use fault_cost::{DataLoss, FaultCost, ProcessEffect};
-pub use formats::{FileFormat, Format};
+pub use formats::FileFormat;
 pub use header::{FORMAT, Header, PROCESSES, SHRUNK_FROM, VARIED_PAST_MS};
 pub use intern::{KeyId, ValueId};
 pub use jsonl::ReadOptions;
 pub use lines::LINE_BYTES_MAX;
 pub use maintenance::Maintenance;
 pub use note::Note;
-#[doc(hidden)]
 pub use operation::Operation;
 pub use parts::{Part, Parts};
 pub use read_error::{ReadError, ReadErrorKind};

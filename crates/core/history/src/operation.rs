@@ -6,8 +6,7 @@ use strum::{EnumString, IntoStaticStr};
 /// An operation of one of Perjury's clients. The worker writes it and the checker reads it, so neither has to interpret a name.
 /// [`crate::event`] documents the rows.
 ///
-/// It is public for Perjury's own crates alone. It is exhaustive, so that the checker stops compiling when the worker gains an operation.
-#[doc(hidden)]
+/// The checker matches every variant, so it stops compiling when the worker gains an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Operation {

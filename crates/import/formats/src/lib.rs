@@ -14,7 +14,7 @@ pub use archive::{MEMBERS_MAX, open_zip};
 pub use pieces::Pieces;
 pub use segments::{cores, join_segments, read_run, read_segment};
 
-use perjury_history::formats::{self, Format, Id, Reading};
+use perjury_history::formats::{self, FileFormat, Id, Reading};
 use perjury_history::parts::SEGMENTS;
 use perjury_history::printed::Sides;
 use perjury_history::{History, ReadError, ReadOptions};
@@ -159,7 +159,7 @@ pub fn read_stream(
     source.by_ref().take(FIRST_BYTES as u64).read_to_end(&mut first).map_err(io)?;
     // Archives and Parquet have their tables of contents at the end.
     let needs_file = unpack::is_packed(&first)
-        || reading.format.or_else(|| formats::detect(&first, name)) == Some(Format::Parquet);
+        || reading.format.or_else(|| formats::detect(&first, name)) == Some(FileFormat::Parquet);
     let mut source = first.as_slice().chain(source);
     if !needs_file {
         return Ok(formats::read_files(
@@ -194,7 +194,7 @@ pub fn read_files(
     let begins = readers
         .first_mut()
         .map(|(_, reader)| formats::detect(reader.fill_buf().unwrap_or_default(), ""));
-    if let Some(Some(Format::Jsonl | Format::Parquet)) = begins {
+    if let Some(Some(FileFormat::Jsonl | FileFormat::Parquet)) = begins {
         let read = |(name, reader): (String, _)| Ok((read_one(&name, reader, &reading)?, name));
         return Ok(segments::joined(readers.into_iter(), read)?.finish());
     }
@@ -248,10 +248,10 @@ fn read_one(
 ) -> Result<History, IntakeError> {
     let options = ReadOptions::default();
     let begins = reader.fill_buf().unwrap_or_default();
-    if reading.format.or_else(|| formats::detect(begins, name)) != Some(Format::Parquet) {
+    if reading.format.or_else(|| formats::detect(begins, name)) != Some(FileFormat::Parquet) {
         return Ok(formats::read_files(&mut [(name, &mut reader)], reading, &options)?);
     }
-    reading.fits(Format::Parquet, name)?;
+    reading.fits(FileFormat::Parquet, name)?;
     // A file is read by random access, not loaded whole.
     let history = crate::parquet::read(reader.into_inner(), name, &options)?;
     Ok(formats::times::in_nanoseconds(history, name)?)

@@ -70,7 +70,7 @@ impl Source {
         let history =
             perjury_formats::read_stream(text.as_slice(), &name, None, &std::env::temp_dir())?;
         let (text, history) = match formats::detect(&text[..text.len().min(4096)], &name) {
-            Some(formats::Format::Jsonl) if !jsonl::is_spread(&text) => (text, history),
+            Some(formats::FileFormat::Jsonl) if !jsonl::is_spread(&text) => (text, history),
             _ => native(history, path)?,
         };
         let summary = json!({

@@ -5,7 +5,8 @@ use super::foreign::own_effect;
 use crate::options::Budgets;
 use perjury_history::{Claim, Header, Scalar};
 use perjury_history::{
-    Configuration, Format, History, PROCESSES, Part, SHRUNK_FROM, Shard, VARIED_PAST_MS, formats,
+    Configuration, FileFormat, History, PROCESSES, Part, SHRUNK_FROM, Shard, VARIED_PAST_MS,
+    formats,
 };
 use perjury_model::faults::Effect;
 use perjury_report::catalogue::published::{JAVA, LIBRDKAFKA, System};
@@ -28,7 +29,7 @@ pub(crate) enum Recorder {
 impl Recorder {
     pub(super) fn of(history: &History) -> Self {
         match formats::source(history) {
-            Some(Format::Verifiable) => Recorder::Printed,
+            Some(FileFormat::Verifiable) => Recorder::Printed,
             _ if history.header.versions.contains_key("perjury") => Recorder::Perjury,
             _ => Recorder::Other,
         }

@@ -172,9 +172,7 @@ pub(crate) static RULES: &[Rule] = &[
     excess_delivery::RULE,
 ];
 
-/// The promises that the rule of this anomaly names; none if it is not one of Kafka's. It is public for Perjury's scorecards alone, and
-/// may change.
-#[doc(hidden)]
+/// The promises that the rule of this anomaly names; none if it is not one of Kafka's.
 pub fn promises(anomaly: &str) -> &'static [Promise] {
     if crate::catalogue::sequences::ANOMALIES.iter().any(|entry| entry.name == anomaly) {
         return &[Promise::CorrectAnswers];

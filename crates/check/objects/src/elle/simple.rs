@@ -22,7 +22,7 @@ use super::counter::{counter, unmarked};
 use super::report::{Cases, GeneralExample, GeneralReason, GeneralReport, GeneralVerdict};
 use super::txns::keyword;
 use crate::calls::{Call, are_alike, calls, canonical, gives_back_elements};
-use perjury_history::{Format, History, Scalar, formats};
+use perjury_history::{FileFormat, History, Scalar, formats};
 use perjury_report::words;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::Value;
@@ -63,7 +63,7 @@ pub(super) fn check(history: &History, workload: Workload, examples_max: usize) 
     let judge = |rows: &Vec<Call<'_>>, cases: &mut Cases| match workload {
         Workload::UniqueIds => unique_ids(rows, cases),
         Workload::Set => set(rows, cases),
-        Workload::Counter if formats::source(history) == Some(Format::JepsenTxt) => {
+        Workload::Counter if formats::source(history) == Some(FileFormat::JepsenTxt) => {
             unmarked(rows, cases)
         }
         Workload::Counter => counter(rows, cases),

@@ -14,7 +14,6 @@ pub mod times;
 mod txn_text;
 mod unnamed;
 
-pub use crate::closed::Format;
 pub use kafka_tools::{Id, Pattern, read_sides};
 pub use read::{Sources, read_any, read_files, read_logs, read_with};
 pub use reading::{BadOption, Column, FileRole, Reading, TimeUnit};
@@ -129,7 +128,7 @@ impl std::str::FromStr for FileFormat {
 pub const SOURCE: &str = "source";
 
 /// The format recorded in [`SOURCE`].
-pub fn source(history: &History) -> Option<Format> {
+pub fn source(history: &History) -> Option<FileFormat> {
     history.header.other.get(SOURCE)?.as_str()?.parse().ok()
 }
 
@@ -152,12 +151,7 @@ pub fn candidates() -> &'static [&'static str] {
 }
 
 /// Detects the format from the first bytes of a file or, if they are ambiguous, from its name. `None` if neither identifies it.
-pub fn detect(first: &[u8], name: &str) -> Option<Format> {
-    recognise(first, name).and_then(Format::of)
-}
-
-/// The same among all formats, also those that [`Format`] lacks.
-fn recognise(first: &[u8], name: &str) -> Option<FileFormat> {
+pub fn detect(first: &[u8], name: &str) -> Option<FileFormat> {
     if first.starts_with(b"PAR1") {
         return Some(FileFormat::Parquet);
     }

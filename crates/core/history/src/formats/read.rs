@@ -2,7 +2,7 @@
 
 use super::accounts::{Counted, short_names};
 use super::times::{Convention, Fractions, TIME_UNIT};
-use super::{BYTE_ORDER_MARK, FileFormat, Format, Reading, SOURCE, TimeUnit, recognise};
+use super::{BYTE_ORDER_MARK, FileFormat, Reading, SOURCE, TimeUnit, detect};
 use super::{
     arrange, elle_json, etcd_report, intervals, kafka_tools, stated_model, text_log, txn_text,
     unnamed,
@@ -64,7 +64,7 @@ pub fn read_files(
     if let [(name, source)] = sources
         && let first = source.fill_buf().unwrap_or_default()
         && (reading.named.is_empty()
-            || reading.given_format().or_else(|| recognise(first, "")) == Some(FileFormat::Jsonl)
+            || reading.format.or_else(|| detect(first, "")) == Some(FileFormat::Jsonl)
             || first.starts_with(b";; perjury"))
     {
         return Ok(one(&mut **source, name, reading, options)?.history);
@@ -119,7 +119,7 @@ fn several(
     {
         let error = |kind| ReadError { name: (*name).into(), line: 1, column: 1, kind };
         let first = source.fill_buf().map_err(|e| error(ReadErrorKind::Io(e)))?;
-        match recognise(first, "") {
+        match detect(first, "") {
             Some(FileFormat::EtcdReport) if at == 0 => format = FileFormat::EtcdReport,
             Some(own) if own == format => {}
             // Objects of other programs, such as the report of a test that keeps the logs of its clients.
@@ -133,7 +133,7 @@ fn several(
             source.consume(BYTE_ORDER_MARK.len());
         }
     }
-    reading.applies_to(format, sources.first().map_or("", |(name, _)| name))?;
+    reading.fits(format, sources.first().map_or("", |(name, _)| name))?;
     let history = match format {
         FileFormat::EtcdReport => etcd_report::read(sources, options)?,
         _ => kafka_tools::read(sources, reading, options)?,
@@ -143,7 +143,7 @@ fn several(
 
 /// Whether a text holds operations as Jepsen records them.
 fn is_recorded(text: &[u8]) -> bool {
-    matches!(recognise(text, ""), Some(FileFormat::ElleJson | FileFormat::JepsenEdn))
+    matches!(detect(text, ""), Some(FileFormat::ElleJson | FileFormat::JepsenEdn))
         && has_operations(text)
 }
 
@@ -200,7 +200,7 @@ fn has_operations(text: &[u8]) -> bool {
 pub fn read_any(
     source: impl BufRead,
     name: &str,
-    format: Option<Format>,
+    format: Option<FileFormat>,
 ) -> Result<History, ReadError> {
     read_with(source, name, format, &ReadOptions::default())
 }
@@ -212,7 +212,7 @@ pub fn read_any(
 pub fn read_with(
     mut source: impl BufRead,
     name: &str,
-    format: Option<Format>,
+    format: Option<FileFormat>,
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
     Ok(one(&mut source, name, &format.into(), options)?.history)
@@ -220,8 +220,8 @@ pub fn read_with(
 
 /// The format of a file. What is no history and may show records goes to the reader of printed files, which suggests a pattern.
 fn format_of(first: &[u8], name: &str, reading: &Reading) -> Option<FileFormat> {
-    let by_content = recognise(first, "");
-    let format = by_content.or_else(|| recognise(first, name));
+    let by_content = detect(first, "");
+    let format = by_content.or_else(|| detect(first, name));
     let is_jepsens = memchr::memmem::find(first, b"jepsen").is_some();
     let is_printed = match by_content {
         Some(FileFormat::ElleJson) if reading.is_of_printed() => true,
@@ -256,10 +256,10 @@ fn one(
     if first.is_empty() {
         return Err(error(ReadErrorKind::Empty));
     }
-    let Some(format) = reading.given_format().or_else(|| format_of(first, name, reading)) else {
+    let Some(format) = reading.format.or_else(|| format_of(first, name, reading)) else {
         return Err(unrecognised(first, name));
     };
-    reading.applies_to(format, name)?;
+    reading.fits(format, name)?;
     let preamble = if format == FileFormat::JepsenLog { first.to_vec() } else { Vec::new() };
     let is_spread = jsonl::is_spread(first);
     if first.starts_with(BYTE_ORDER_MARK) {

@@ -1,7 +1,7 @@
 //! What only the user knows about files: their layout, their unit of time, and who wrote them how.
 
+use super::FileFormat;
 use super::kafka_tools::Pattern;
-use super::{FileFormat, Format};
 use crate::config::{IsolationLevel, SubVia};
 use crate::read_error::{ReadError, ReadErrorKind};
 use std::str::FromStr;
@@ -11,9 +11,7 @@ use std::str::FromStr;
 #[non_exhaustive]
 pub struct Reading {
     /// The format of a single file.
-    pub format: Option<Format>,
-    /// The same if [`Format`] lacks it.
-    later_format: Option<FileFormat>,
+    pub format: Option<FileFormat>,
     /// The paths that the user gave. If there are any, the history's header accounts for every file, and a file that is named here must
     /// contribute to it.
     pub named: Vec<String>,
@@ -33,8 +31,8 @@ pub struct Reading {
     pub threads: usize,
 }
 
-impl From<Option<Format>> for Reading {
-    fn from(format: Option<Format>) -> Self {
+impl From<Option<FileFormat>> for Reading {
+    fn from(format: Option<FileFormat>) -> Self {
         Reading { format, ..Reading::default() }
     }
 }
@@ -46,26 +44,11 @@ impl From<&Reading> for Reading {
 }
 
 impl Reading {
-    /// Reads a single file in this format, or else recognises it.
-    #[must_use]
-    pub fn in_format(given: Option<FileFormat>) -> Reading {
-        let format = given.and_then(Format::of);
-        Reading { format, later_format: given.filter(|_| format.is_none()), ..Reading::default() }
-    }
-
-    pub(super) fn given_format(&self) -> Option<FileFormat> {
-        self.format.map(FileFormat::from).or(self.later_format)
-    }
-
     /// Refuses what it says of a file if that cannot apply to this format.
     ///
     /// # Errors
     /// Names the option.
-    pub fn fits(&self, format: Format, name: &str) -> Result<(), ReadError> {
-        self.applies_to(format.into(), name)
-    }
-
-    pub(super) fn applies_to(&self, format: FileFormat, name: &str) -> Result<(), ReadError> {
+    pub fn fits(&self, format: FileFormat, name: &str) -> Result<(), ReadError> {
         let option = match format {
             format if self.is_of_printed() && format != FileFormat::Verifiable => {
                 "--pattern, --column and --role do"

@@ -5,8 +5,8 @@ use crate::common;
 use common::events;
 use perjury_history::formats::{detect, read_any, read_logs};
 use perjury_history::{
-    Event, F, Format, Header, History, HistoryBuilder, Kind, Mop, PROCESSES, Payload, ProblemKind,
-    Process, ReadOptions, Record, Scalar, edn, wellformed,
+    Event, F, FileFormat, Header, History, HistoryBuilder, Kind, Mop, PROCESSES, Payload,
+    ProblemKind, Process, ReadOptions, Record, Scalar, edn, wellformed,
 };
 use proptest::prelude::*;
 use serde_json::json;
@@ -213,7 +213,7 @@ fn porcupine_logs_are_read() {
     assert_eq!(history.event(1).ext["key"], "0");
     assert_eq!(
         detect(b"{:process 0, :type :invoke, :f :get, :key \"0\", :value nil}", "x"),
-        Some(Format::PorcupineKv)
+        Some(FileFormat::PorcupineKv)
     );
 }
 
@@ -286,8 +286,8 @@ fn what_is_not_known_is_said_so() {
         error(b"{:type :ok :f :poll :value [[:poll {1 [[0 1] [2]]}]]}", "x.edn")
             .contains("line 1, column 48")
     );
-    assert!("nonsense".parse::<Format>().is_err());
-    for format in Format::ALL {
+    assert!("nonsense".parse::<FileFormat>().is_err());
+    for format in FileFormat::ALL.iter().copied() {
         assert_eq!(format.as_str().parse(), Ok(format));
     }
 }

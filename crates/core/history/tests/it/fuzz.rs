@@ -4,7 +4,7 @@
 use crate::cases;
 
 use perjury_history::formats::{detect, read_with};
-use perjury_history::{Format, ReadOptions, edn, jsonl};
+use perjury_history::{FileFormat, ReadOptions, edn, jsonl};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -125,7 +125,13 @@ struct Tally {
 }
 
 /// One reader on one input.
-fn one(case: u64, text: &[u8], format: Option<Format>, options: &ReadOptions, tally: &mut Tally) {
+fn one(
+    case: u64,
+    text: &[u8],
+    format: Option<FileFormat>,
+    options: &ReadOptions,
+    tally: &mut Tally,
+) {
     // A small buffer makes lines span several of them.
     let source = std::io::BufReader::with_capacity(1 + text.len() % 97, text);
     match read_with(source, "x", format, options) {
@@ -154,8 +160,8 @@ fn one(case: u64, text: &[u8], format: Option<Format>, options: &ReadOptions, ta
 fn damaged_input_is_read_or_refused() {
     let options = ReadOptions { line_bytes_max: 1 << 16, ..ReadOptions::default() };
     // The Parquet reader has inputs of its own, in its own tests.
-    let text = Format::ALL.into_iter().filter(|f| *f != Format::Parquet).map(Some);
-    let formats: Vec<Option<Format>> = text.chain([None]).collect();
+    let text = FileFormat::ALL.iter().copied().filter(|f| *f != FileFormat::Parquet).map(Some);
+    let formats: Vec<Option<FileFormat>> = text.chain([None]).collect();
     let inputs = cases::cases(12_500);
     let threads = std::thread::available_parallelism().map_or(1, |n| n.get() as u64);
     let tallies = std::thread::scope(|scope| {

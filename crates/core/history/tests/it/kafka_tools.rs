@@ -1,11 +1,11 @@
 //! What Kafka's own tools print, by example.
 
 use perjury_history::formats::{OPEN, detect, read_any, read_logs};
-use perjury_history::{Event, F, Format, History, Kind, Mop, Payload, ReadOptions, Scalar};
+use perjury_history::{Event, F, FileFormat, History, Kind, Mop, Payload, ReadOptions, Scalar};
 use std::io::BufRead;
 
 fn read(text: &str) -> History {
-    assert_eq!(detect(text.as_bytes(), "x"), Some(Format::Verifiable), "{text}");
+    assert_eq!(detect(text.as_bytes(), "x"), Some(FileFormat::Verifiable), "{text}");
     read_any(text.as_bytes(), "x", None).expect("a history")
 }
 

@@ -10,7 +10,7 @@ use parquet::file::metadata::{
     ColumnChunkMetaData, FileMetaData, ParquetMetaData, ParquetMetaDataReader,
     ParquetMetaDataWriter, RowGroupMetaData,
 };
-use perjury_history::formats::{self, Format};
+use perjury_history::formats::{self, FileFormat};
 use perjury_history::{
     Configuration, Event, F, Header, History, HistoryBuilder, Kind, ReadError, ReadErrorKind,
     ReadOptions, RecordMeta, jsonl,
@@ -135,7 +135,7 @@ fn a_torn_end_and_an_empty_history_are_kept() {
 fn the_format_is_recognised() {
     let before = plain(10);
     let bytes = written(&before);
-    assert_eq!(formats::detect(&bytes, "x"), Some(Format::Parquet));
+    assert_eq!(formats::detect(&bytes, "x"), Some(FileFormat::Parquet));
     let after = read(bytes.clone()).unwrap();
     assert_eq!(native(&before), native(&after));
 }

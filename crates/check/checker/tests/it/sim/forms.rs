@@ -1,13 +1,14 @@
 //! The same history written in a form and read again.
 
 use perjury_history::formats::read_any;
-use perjury_history::{Format, History, Part, Parts, ReadOptions, edn, jsonl};
+use perjury_history::{FileFormat, History, Part, Parts, ReadOptions, edn, jsonl};
 use perjury_sim::in_parts;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 /// The forms in which histories are written.
-pub(crate) const WRITTEN: [Format; 3] = [Format::Jsonl, Format::JepsenEdn, Format::Parquet];
+pub(crate) const WRITTEN: [FileFormat; 3] =
+    [FileFormat::Jsonl, FileFormat::JepsenEdn, FileFormat::Parquet];
 
 /// Its native text.
 pub(crate) fn native(history: &History) -> Vec<u8> {
@@ -17,16 +18,16 @@ pub(crate) fn native(history: &History) -> Vec<u8> {
 }
 
 /// Writes a history and reads it; the format of a text is recognised from the content.
-pub(crate) fn again(history: &History, format: Format) -> History {
+pub(crate) fn again(history: &History, format: FileFormat) -> History {
     let mut bytes = Vec::new();
     let written = match format {
-        Format::JepsenEdn => edn::write_edn(history, &mut bytes),
-        Format::Parquet => perjury_formats::parquet::write(history, &mut bytes),
+        FileFormat::JepsenEdn => edn::write_edn(history, &mut bytes),
+        FileFormat::Parquet => perjury_formats::parquet::write(history, &mut bytes),
         _ => jsonl::write(history, &mut bytes),
     };
     written.unwrap();
     let read = match format {
-        Format::Parquet => perjury_formats::parquet::read(
+        FileFormat::Parquet => perjury_formats::parquet::read(
             bytes::Bytes::from(bytes),
             "written again",
             &ReadOptions::default(),
@@ -49,7 +50,7 @@ pub(crate) fn cut(history: &History, seed: u64) -> Vec<History> {
     for part in parts.iter_mut().take(count) {
         let place = part.header.part.unwrap_or_default();
         part.header.part = Some(Part { goes_on: true, ..place });
-        *part = again(part, Format::Parquet);
+        *part = again(part, FileFormat::Parquet);
     }
     parts
 }
