@@ -48,7 +48,7 @@ mod formation;
 mod forms;
 mod lines;
 mod numbering;
-mod observed;
+mod observation;
 mod operation;
 mod read_error;
 mod replica;

@@ -8,11 +8,10 @@
 use crate::columns::History;
 use crate::event::{Event, Payload, Process};
 pub use crate::formation::FormationStep;
-pub use crate::observed::Observed;
-use crate::observed::{fit, tagged, untagged};
+pub use crate::observation::{ClusterNote, Observation};
 pub use crate::replica::{Election, LeaderChange};
-use crate::replica::{ReplicaNote, StoredEpoch};
 use serde::de::DeserializeOwned;
+use serde::de::value::{MapAccessDeserializer, MapDeserializer};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -198,179 +197,6 @@ pub enum FinalReads {
     },
 }
 
-/// An observation of the cluster, of a kind that [`Observation`] has.
-pub type ClusterNote = Observed<Observation>;
-
-/// The kinds of cluster observations. The variant's name is the row's function. It never gains a variant: see [`Observed`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Observation {
-    /// The composition of the cluster once it is up, in its driver's own format.
-    Configuration(Value),
-    /// Settings of a topic or of the brokers, as the cluster describes them: initially, and whenever they have changed.
-    Settings {
-        /// The topic; absent for settings that brokers have for all.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        topic: Option<String>,
-        /// Each by Kafka's name.
-        values: BTreeMap<String, Setting>,
-    },
-    /// Log start offsets have changed, according to the leaders (ListOffsets, EARLIEST).
-    Beginnings {
-        /// The log start offsets by topic-partition.
-        offsets: BTreeMap<String, i64>,
-    },
-    /// A process was started for the node.
-    NodeStarted {
-        /// The process.
-        #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
-        process: Option<NodeProcess>,
-    },
-    /// The node has started to respond.
-    NodeUp {},
-    /// The node's process is alive but does not respond.
-    NodeSilent {
-        /// For how long, in milliseconds.
-        silent_ms: u64,
-    },
-    /// The node's process has ended.
-    NodeDown {
-        /// The process.
-        #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
-        process: Option<NodeProcess>,
-        /// How it ended.
-        #[serde(default, deserialize_with = "fitting", skip_serializing_if = "Option::is_none")]
-        exit: Option<Exit>,
-    },
-    /// The progress of the nodes while the cluster forms.
-    FormationProgress {
-        /// Milliseconds since the nodes were started.
-        ms: u64,
-        /// The state of each node.
-        #[serde(default, deserialize_with = "fitting")]
-        nodes: Vec<NodeProgress>,
-    },
-    /// The cluster is ready.
-    Formation {
-        /// Milliseconds from the start of the first process to readiness.
-        ms: u64,
-    },
-    /// A port was taken: the cluster is started again on other ones.
-    FormationRetried(Failure),
-    /// The cluster did not become ready.
-    FormationFailed(Failure),
-    /// A topic-partition has another leader or a newer leader epoch.
-    Leader(LeaderChange),
-    /// The nodes agree on another controller.
-    Controller {
-        /// The controller before, where there was one.
-        from: Option<i32>,
-        /// The controller now, where there is one.
-        to: Option<i32>,
-    },
-    /// The in-sync replicas of a topic-partition changed.
-    Isr {
-        /// The topic.
-        topic: String,
-        /// The partition.
-        partition: i32,
-        /// The in-sync replicas now, ascending.
-        isr: Vec<i32>,
-    },
-    /// The node logged a change to its replica of a topic-partition.
-    Replica(ReplicaNote),
-    /// The node logged that it is deleting its logs of a topic that is missing from its metadata.
-    TopicDiscarded {
-        /// The topic.
-        topic: String,
-        /// The logged line.
-        line: String,
-    },
-    /// The topic has a new id: it was deleted and recreated.
-    TopicRecreated {
-        /// The topic.
-        topic: String,
-        /// Its id now.
-        id: String,
-    },
-    /// A topic-partition whose leader was hit by a fault has a new one.
-    Election(Election),
-    /// A topic-partition kept its leader through a fault on it.
-    LeaderKept {
-        /// The topic.
-        topic: String,
-        /// The partition.
-        partition: i32,
-        /// The leader.
-        leader: i32,
-        /// The number of the fault.
-        fault: Option<u64>,
-    },
-    /// An idempotent producer began a new epoch, as its client logged it.
-    ProducerEpoch {
-        /// The process whose producer it is.
-        producer: u32,
-        /// The logged line that says why.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        reason: Option<String>,
-        /// The logged line.
-        line: String,
-    },
-    /// The batches of one such producer epoch in the node's log of a topic-partition, at the end of the run.
-    StoredEpoch(StoredEpoch),
-    /// The node leads the Raft group.
-    RaftLeader {
-        /// Who leads the topic-partition under test.
-        partition_leader: Option<i32>,
-    },
-    /// The node logged a change of its role in the Raft group.
-    RaftState {
-        /// The role, such as `raft-leader`.
-        state: String,
-        /// The logged line.
-        line: String,
-    },
-    /// The node logged a lifecycle event.
-    Milestone {
-        /// The step, such as `ready`.
-        what: String,
-        /// The logged line.
-        line: String,
-    },
-    /// The node logged a warning or an error.
-    Log {
-        /// `warn` or `error`.
-        level: String,
-        /// `stdout` or `stderr`.
-        stream: String,
-        /// The logged line.
-        line: String,
-    },
-    /// The node logged more warnings and errors than the history keeps.
-    LogDropped {
-        /// How many lines are only in its log files.
-        count: u64,
-    },
-    /// Observations are missing.
-    EventsDropped {
-        /// How many.
-        count: u64,
-    },
-    /// The cluster sent a response that does not conform to the protocol.
-    Quirk {
-        /// What was seen, as a sentence.
-        finding: String,
-    },
-}
-
-impl Observation {
-    /// Whether the node has logged that it now leads the Raft quorum.
-    #[must_use]
-    pub fn is_raft_election_won(&self) -> bool {
-        matches!(self, Observation::RaftState { state, .. } if state == "raft-leader")
-    }
-}
-
 /// The process of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeProcess {
@@ -474,7 +300,7 @@ impl Note {
                 .or_else(|| without_reason(f))
                 .map(Note::Run)
                 .or_else(|| Some(Note::Fault(FaultNote { f: f.into(), ..fit(value)? }))),
-            Process::Cluster => Observed::of_row(f, value).map(Note::Cluster),
+            Process::Cluster => ClusterNote::of_row(f, value).map(Note::Cluster),
         }
     }
 
@@ -556,10 +382,27 @@ fn without_reason(f: &str) -> Option<RunNote> {
 }
 
 /// Deserialises a field, treating a malformed one as absent.
-fn fitting<'de, D, T>(deserializer: D) -> Result<T, D::Error>
+pub(crate) fn fitting<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,
     T: DeserializeOwned + Default,
 {
     Ok(fit(&Value::deserialize(deserializer)?).unwrap_or_default())
+}
+
+/// The variant of this name with this content, if there is one and it fits.
+pub(crate) fn tagged<'de, T: Deserialize<'de>>(name: &'de str, content: &'de Value) -> Option<T> {
+    let entry = std::iter::once((name, content));
+    let entry = MapDeserializer::<_, serde_json::Error>::new(entry);
+    T::deserialize(MapAccessDeserializer::new(entry)).ok()
+}
+
+/// The name and the content of a variant.
+pub(crate) fn untagged(variant: Value) -> (String, Value) {
+    let Value::Object(entry) = variant else { return (String::new(), variant) };
+    entry.into_iter().next().unwrap_or_default()
+}
+
+pub(crate) fn fit<T: DeserializeOwned>(value: &Value) -> Option<T> {
+    T::deserialize(value).ok()
 }

@@ -1,11 +1,9 @@
 //! The row that says whether everything worked again after the last fault. It holds what the recorder saw, and no judgement.
 
-use crate::{History, Process};
+use crate::note::{ClusterNote, Observation};
+use crate::{History, Note};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-/// The function of the row. Its process is the cluster.
-pub const FUNCTION: &str = "recovery";
 
 /// How often the control must have read during a stall, to show that the cluster worked. It tries about twice a second.
 pub const CONTROL_READS_MIN: u64 = 10;
@@ -140,8 +138,9 @@ impl Recovery {
     /// That of this row, if it is one.
     #[must_use]
     pub fn at(history: &History, row: usize) -> Option<Recovery> {
-        let is_one =
-            history.process(row) == Some(Process::Cluster) && history.f(row).as_str() == FUNCTION;
-        Recovery::deserialize(history.json(row).filter(|_| is_one)?).ok()
+        match history.note(row)? {
+            Note::Cluster(ClusterNote { seen: Observation::Recovery(one), .. }) => Some(one),
+            _ => None,
+        }
     }
 }

@@ -1,12 +1,10 @@
 //! The row that says which records of tiered topics were only in remote storage when the final reads began (KIP-405).
 
-use crate::{History, Process};
+use crate::note::{ClusterNote, Observation};
+use crate::{History, Note};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
-
-/// The function of the row. Its process is the cluster.
-pub const FUNCTION: &str = "remote-offsets";
 
 /// The offsets from the start of each log up to the start of its leader's local log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,10 +19,10 @@ impl RemoteOffsets {
     /// Those of this history, if it has the row.
     #[must_use]
     pub fn of(history: &History) -> Option<RemoteOffsets> {
-        let row = (0..history.len()).rev().find(|row| {
-            history.process(*row) == Some(Process::Cluster) && history.f(*row).as_str() == FUNCTION
-        })?;
-        RemoteOffsets::deserialize(history.json(row)?).ok()
+        (0..history.len()).rev().find_map(|row| match history.note(row)? {
+            Note::Cluster(ClusterNote { seen: Observation::RemoteOffsets(all), .. }) => Some(all),
+            _ => None,
+        })
     }
 
     /// Whether this offset of a topic-partition is among them.

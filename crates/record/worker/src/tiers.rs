@@ -4,8 +4,8 @@ use crate::plan::TopicSettings;
 use crate::recorder::{Draft, RecorderError};
 use crate::session::Shared;
 use perjury_cluster::Cluster;
-use perjury_history::tiers::{FUNCTION, RemoteOffsets};
-use perjury_history::{F, Kind, Payload, Process};
+use perjury_history::note::Observation;
+use perjury_history::tiers::RemoteOffsets;
 use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -56,8 +56,7 @@ pub async fn await_remote(
             }
         }
     }
-    let value = Payload::Json(serde_json::to_value(&remote)?);
-    shared.recorder.record(Draft::new(Process::Cluster, Kind::Info, F::parse(FUNCTION), value))?;
     let count = remote.offsets.values().map(|offsets| offsets.end - offsets.start).sum();
+    shared.recorder.record(Draft::note(Observation::RemoteOffsets(remote)))?;
     Ok(trouble.filter(|_| count == 0).map_or(Ok(count), Err))
 }

@@ -4,7 +4,6 @@ use super::foreign::{elects_unclean, foreign_fault, nature};
 use super::{Op, Recorder, Recording, is_client, writes_count};
 use perjury_history::note::{FinalReads, Observation, RunNote, RunPhase, Setting};
 use perjury_history::recovery::Recovery;
-use perjury_history::watch::WatchNote;
 use perjury_history::witness::Testimony;
 use perjury_history::{Claim, Kind, MopRef, Note, OpError, Process};
 use perjury_model::{Builder, Model, Recorded};
@@ -141,15 +140,11 @@ impl FaultTimeline {
                     all.administered_by_nemesis(i, history.op(i), value);
                 }
                 None if is_client(history, i) => all.altered(i, history.op(i), outcome, value),
-                None => {
-                    all.recoveries.extend(Recovery::at(history, i).map(|one| (i, one)));
-                    match Testimony::at(history, i) {
-                        Some(Testimony::StoredLog(log)) => model.stored_log(log),
-                        Some(Testimony::LateEnds { requests }) => model.late_ends(requests),
-                        other => all.witnessed.see(i, other),
-                    }
-                    all.watched.see(i, WatchNote::at(history, i));
-                }
+                None => match Testimony::at(history, i) {
+                    Some(Testimony::StoredLog(log)) => model.stored_log(log),
+                    Some(Testimony::LateEnds { requests }) => model.late_ends(requests),
+                    other => all.witnessed.see(i, other),
+                },
             }
         }
         // Its records are told by their values from those of its successor.
@@ -199,7 +194,8 @@ impl FaultTimeline {
             }
             Observation::Beginnings { offsets } => self.beginnings.push((row, offsets)),
             Observation::TopicRecreated { topic, id } => self.got_new_id(topic, id),
-            _ => {}
+            Observation::Recovery(recovery) => self.recoveries.push((row, recovery)),
+            other => self.watched.see(row, other),
         }
     }
 

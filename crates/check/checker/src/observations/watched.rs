@@ -1,6 +1,7 @@
 //! What only a watch records.
 
-use perjury_history::watch::{Risk, TopicLoss, WatchNote};
+use perjury_history::note::Observation;
+use perjury_history::watch::{Risk, TopicLoss};
 
 /// The topic of a watch is no longer there.
 #[derive(Debug)]
@@ -17,7 +18,7 @@ impl LostTopic {
         match self.how {
             TopicLoss::NewTopicId => format!("the topic {topic} was deleted and created again"),
             TopicLoss::NewClusterId => "the cluster has a new id".to_owned(),
-            _ => format!("the topic {topic} has vanished"),
+            TopicLoss::Vanished => format!("the topic {topic} has vanished"),
         }
     }
 }
@@ -32,20 +33,20 @@ pub(crate) struct Watched {
 }
 
 impl Watched {
-    pub(super) fn see(&mut self, row: usize, note: Option<WatchNote>) {
-        match note {
-            Some(WatchNote::TopicLost { topic, how }) => {
+    pub(super) fn see(&mut self, row: usize, seen: Observation) {
+        match seen {
+            Observation::TopicLost { topic, how } => {
                 self.lost_topic.get_or_insert(LostTopic { row, topic, how });
             }
-            Some(WatchNote::NotWatched { what, why }) => {
+            Observation::NotWatched { what, why } => {
                 self.notes.push(format!("Not watched: {what}, since {why}."));
             }
-            Some(WatchNote::Risk { topic, kind, text }) => {
+            Observation::Risk { topic, kind, text } => {
                 self.has_unreplicated_offsets |=
                     kind == Risk::OneReplica && topic == "__consumer_offsets";
                 self.notes.push(text);
             }
-            Some(WatchNote::SettingChanged { text, .. }) => {
+            Observation::SettingChanged { text, .. } => {
                 self.notes.push(format!("The setting {text}."))
             }
             _ => {}

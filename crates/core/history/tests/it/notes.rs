@@ -68,6 +68,9 @@ fn rows_are_written_as_they_were_read() {
         ),
         ("log", json!({"level": "warn", "stream": "stdout", "line": "WARN", "at": 5, "node": 1})),
         ("raft-leader", json!({"partition_leader": 3, "node": 1})),
+        ("recovery", json!({"timeouts_ms": 9, "stalls": [], "is_blocked": false})),
+        ("remote-offsets", json!({"offsets": {"t-0": {"start": 0, "end": 4}}})),
+        ("topic-lost", json!({"topic": "t", "how": "new-topic-id"})),
     ];
     for (f, value) in cluster {
         assert!(matches!(same(Process::Cluster, f, value), Note::Cluster(_)), "{f}");

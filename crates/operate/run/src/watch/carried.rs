@@ -1,8 +1,8 @@
 //! What a run of a watch takes over from an earlier one.
 
 use chrono::DateTime;
-use perjury_history::note::{Observation, Setting};
-use perjury_history::watch::{Ids, WatchNote};
+use perjury_history::note::{ClusterNote, Observation, Setting};
+use perjury_history::watch::Ids;
 use perjury_history::{History, Note};
 use perjury_worker::workloads::watch::Earlier;
 use std::collections::BTreeMap;
@@ -49,8 +49,8 @@ impl Carried {
 }
 
 fn ids(history: &History) -> Ids {
-    let recorded = (0..history.len()).rev().find_map(|row| match WatchNote::at(history, row)? {
-        WatchNote::Ids(ids) => Some(ids),
+    let recorded = (0..history.len()).rev().find_map(|row| match history.note(row)? {
+        Note::Cluster(ClusterNote { seen: Observation::Ids(ids), .. }) => Some(ids),
         _ => None,
     });
     let Ids { cluster_id, topic_id } = recorded.unwrap_or_default();

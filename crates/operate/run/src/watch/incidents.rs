@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use perjury_cluster::probe::PartitionMetadata;
 use perjury_cluster::{Cluster, NodeId};
 use perjury_history::note::{ClusterNote, FaultNote, FaultPhase, Observation, Witness};
-use perjury_history::watch::{Ids, SILENT_MS, TopicLoss, WatchNote};
+use perjury_history::watch::{Ids, SILENT_MS, TopicLoss};
 use perjury_report::watched::{ELECTION, OBSERVED, OUTAGE, RESTART};
 use perjury_worker::recorder::{Draft, RecorderError};
 use perjury_worker::session::Shared;
@@ -37,7 +37,7 @@ impl Log<'_> {
     /// Something is not watched that neither this cluster nor these clients have.
     pub(super) fn skips(&self, what: &str, why: &str) -> Result<(), RecorderError> {
         self.console.print(&format!("note    not watched: {what}, since {why}"));
-        self.note(WatchNote::NotWatched { what: what.to_owned(), why: why.to_owned() })
+        self.note(Observation::NotWatched { what: what.to_owned(), why: why.to_owned() })
     }
 
     /// Something is not watched that may be damaged.
@@ -78,8 +78,8 @@ impl Log<'_> {
         self.shared.recorder.record(Draft::note(healed)).map(drop)
     }
 
-    pub(super) fn note(&self, seen: WatchNote) -> Result<(), RecorderError> {
-        perjury_worker::workloads::watch::note(self.shared, seen)
+    pub(super) fn note(&self, seen: Observation) -> Result<(), RecorderError> {
+        self.shared.recorder.record(Draft::note(seen)).map(drop)
     }
 }
 
@@ -119,7 +119,7 @@ impl Incidents<'_> {
         let (mut away, mut election) = (BTreeMap::new(), None);
         let (mut looks, topic) = (tokio::time::interval(LOOK), &self.log.shared.plan.topic.topic);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        self.log.note(WatchNote::Ids(ids.clone()))?;
+        self.log.note(Observation::Ids(ids.clone()))?;
         let mut identity = Identity::new(ids);
         loop {
             let note = tokio::select! {
@@ -185,7 +185,7 @@ impl Incidents<'_> {
         self.log.metrics.brokers(&known, topic, &ongoing);
         let loss = identity.see(topic, &known, &ongoing.away);
         if identity.ids != before {
-            self.log.note(WatchNote::Ids(identity.ids.clone()))?;
+            self.log.note(Observation::Ids(identity.ids.clone()))?;
         }
         loss.into_iter().try_for_each(|how| self.lose_topic(how))?;
         // A broker may stop answering some time before it closes its port.
@@ -202,7 +202,7 @@ impl Incidents<'_> {
         if !self.topic_lost.is_cancelled() {
             let topic = self.log.shared.plan.topic.topic.clone();
             self.log.console.print(&format!("seen    the topic {topic} is lost"));
-            self.log.note(WatchNote::TopicLost { topic, how })?;
+            self.log.note(Observation::TopicLost { topic, how })?;
             self.topic_lost.cancel();
             self.ongoing.send_modify(|_| {});
         }

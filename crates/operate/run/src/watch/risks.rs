@@ -2,7 +2,8 @@
 
 use super::incidents::Ongoing;
 use perjury_cluster::probe::{ClusterMetadata, PartitionMetadata, SettingsOf};
-use perjury_history::watch::{Risk, WatchNote};
+use perjury_history::note::Observation;
+use perjury_history::watch::Risk;
 use perjury_report::words::counted;
 use perjury_worker::session::Shared;
 use perjury_worker::workloads::watch::any_broker;
@@ -19,7 +20,7 @@ pub(super) async fn find(
     shared: &Shared,
     known: &ClusterMetadata,
     ongoing: &Ongoing,
-) -> Vec<WatchNote> {
+) -> Vec<Observation> {
     let own = &shared.plan.topic.topic;
     let (mut all, mut connection) = (Vec::new(), any_broker(shared).await.ok());
     for topic in INTERNAL.iter().map(|(topic, ..)| *topic).chain([own.as_str()]) {
@@ -33,7 +34,7 @@ pub(super) async fn find(
                 settings.ok().and_then(|all| all.get("min.insync.replicas")?.0.parse().ok());
         }
         let risks = of_topic(topic, &partitions, min_in_sync, ongoing);
-        all.extend(risks.map(|(kind, text)| WatchNote::Risk {
+        all.extend(risks.map(|(kind, text)| Observation::Risk {
             topic: topic.to_owned(),
             kind,
             text,

@@ -4,8 +4,7 @@
 use super::incidents::Log;
 use perjury_cluster::NodeId;
 use perjury_cluster::probe::Origin;
-use perjury_history::note::FaultNote;
-use perjury_history::watch::WatchNote;
+use perjury_history::note::{FaultNote, Observation};
 use perjury_report::watched::SETTING;
 use perjury_report::words;
 use perjury_secrets::{Private, is_harmless};
@@ -180,7 +179,7 @@ impl<'a> Changes<'a> {
         {
             let text = format!("{} {}", change.clause(), place(scopes));
             self.log.console.print(&format!("seen    {text}"));
-            self.log.note(WatchNote::SettingChanged { name: change.name.clone(), text })?;
+            self.log.note(Observation::SettingChanged { name: change.name.clone(), text })?;
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use perjury_checker::Report;
 use perjury_cluster::Cluster;
 use perjury_history::note::{ClusterNote, Observation, RunPhase};
-use perjury_history::watch::{TopicLoss, WatchNote};
+use perjury_history::watch::TopicLoss;
 use perjury_report::words::counted;
 use perjury_worker::recorder::{Draft, RecorderError};
 use perjury_worker::session::{SessionError, Shared};
@@ -298,7 +298,7 @@ impl Running<'_> {
             log.misses("the replicas of internal topics", why)?;
         }
         for risk in risks::find(self.shared, &known, &ongoing).await {
-            if let WatchNote::Risk { text, .. } = &risk {
+            if let Observation::Risk { text, .. } = &risk {
                 console.print(&format!("warning {text}"));
             }
             self.log().note(risk)?;

@@ -21,9 +21,9 @@ use crate::session::{Session, SessionError, Shared};
 use futures::future::{join_all, try_join_all};
 use parking_lot::Mutex;
 use perjury_cluster::Cluster;
-use perjury_history::recovery::{FUNCTION, Recovery, Stall, Task};
-use perjury_history::{F, Kind, Payload, Process, Record};
-use serde_json::json;
+use perjury_history::Record;
+use perjury_history::note::Observation;
+use perjury_history::recovery::{Recovery, Stall, Task};
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -216,12 +216,7 @@ pub(crate) fn record(
     for stall in &mut recovery.stalls {
         stall.unserved = shared.witness.as_ref().and_then(|witness| witness.unserved(stall));
     }
-    shared.recorder.record(Draft::new(
-        Process::Cluster,
-        Kind::Info,
-        F::parse(FUNCTION),
-        Payload::Json(json!(recovery)),
-    ))?;
+    shared.recorder.record(Draft::note(Observation::Recovery(recovery)))?;
     Ok(())
 }
 

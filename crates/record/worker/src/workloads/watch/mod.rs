@@ -17,13 +17,11 @@ pub use producer::Producer;
 pub use read_back::ReadBack;
 pub use transactions::Transactions;
 
-use crate::recorder::{Draft, RecorderError};
+use crate::recorder::Draft;
 use crate::session::{Role, Session, SessionError, Shared};
 use perjury_cluster::probe::{Connection, ProbeError};
-use perjury_history::note::Observed;
+use perjury_history::note::Observation;
 use perjury_history::recovery::{Recovery, Stall, Task};
-use perjury_history::watch::WatchNote;
-use perjury_history::{F, Kind, Payload};
 use rdkafka::util::current_time_millis;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -81,16 +79,6 @@ pub async fn any_broker(shared: &Shared) -> Result<Connection, ProbeError> {
     connected
 }
 
-/// Records what a watch has observed.
-///
-/// # Errors
-/// When that cannot be recorded.
-pub fn note(shared: &Shared, seen: WatchNote) -> Result<(), RecorderError> {
-    let (process, f, value) = Observed { at: None, node: None, seen }.into_row();
-    let row = Draft::new(process, Kind::Info, F::parse(&f), Payload::Json(value));
-    shared.recorder.record(row).map(drop)
-}
-
 /// Records what did not work at the end of a watch, which may be nothing.
 ///
 /// # Errors
@@ -138,13 +126,10 @@ pub async fn follow(
         let (polled, records) = session.poll_and_keep(PAUSE, usize::MAX).await?;
         if !has_seen_foreign && records.values().flatten().any(crate::foreign::is_foreign) {
             has_seen_foreign = true;
-            note(
-                &shared,
-                WatchNote::NotWatched {
-                    what: "the records that another producer wrote to the topic".into(),
-                    why: "Perjury stores only their offsets and sizes".into(),
-                },
-            )?;
+            shared.recorder.record(Draft::note(Observation::NotWatched {
+                what: "the records that another producer wrote to the topic".into(),
+                why: "Perjury stores only their offsets and sizes".into(),
+            }))?;
         }
         let now = current_time_millis();
         for (partition, records) in records {
