@@ -47,7 +47,7 @@ impl ReadingArgs {
             columns: self.column.clone(),
             roles: self.role.clone(),
             sub_via: options.sub_via.clone(),
-            whole_values: options.assumed().get(&Claim::WholeValues) == Some(&true),
+            whole_values: options.assumed.get(&Claim::WholeValues) == Some(&true),
             time_unit: self.time_unit,
             threads: perjury_formats::cores(),
         }
@@ -100,13 +100,16 @@ impl SidesArgs {
             own.as_deref().or(self.id.as_deref()).map(Id::from).unwrap_or_default()
         };
         let has = |promise: Promise| self.promise.contains(&promise);
-        let mut promised = Sides::default();
         // Order alone says nothing of delivery, so the default stands.
-        promised.at_least_once =
-            !has(Promise::AtMostOnce) || has(Promise::AtLeastOnce) || has(Promise::ExactlyOnce);
-        promised.at_most_once =
-            !has(Promise::AtLeastOnce) || has(Promise::AtMostOnce) || has(Promise::ExactlyOnce);
-        promised.order = has(Promise::Order);
+        let promised = Sides {
+            at_least_once: !has(Promise::AtMostOnce)
+                || has(Promise::AtLeastOnce)
+                || has(Promise::ExactlyOnce),
+            at_most_once: !has(Promise::AtLeastOnce)
+                || has(Promise::AtMostOnce)
+                || has(Promise::ExactlyOnce),
+            order: has(Promise::Order),
+        };
         let sides = [(&self.sent[..], &id(&self.sent_id)), (&received[..], &id(&self.received_id))];
         let promised = (!self.promise.is_empty()).then_some(promised);
         let history = perjury_formats::read_sides(sides, promised, reading, &std::env::temp_dir());

@@ -57,7 +57,7 @@ pub fn damaged_records(
     if report.ledger.is_none() {
         return Vec::new();
     }
-    let claims = Claims::of(&history.header).assuming(&options.assumed());
+    let claims = Claims::of(&history.header).assuming(&options.assumed);
     let of_effects = perjury_app_checker::damage_of_application(history, &options.rules)
         .or_else(|| perjury_app_checker::damage_of_sides(history, &claims));
     of_effects.unwrap_or_else(|| {
@@ -150,7 +150,7 @@ fn run(history: &History, asked: &Options, extent: Extent<'_>, budget: &mut dyn 
 fn of_effects(history: &History, options: &Options) -> Option<Report> {
     let max = options.examples_max;
     let sides = || {
-        let claims = Claims::of(&history.header).assuming(&options.assumed());
+        let claims = Claims::of(&history.header).assuming(&options.assumed);
         let mut report = perjury_app_checker::check_sides(history, &claims, &options.rules, max)?;
         report.findings = causes::unexamined(&report);
         Some(report)

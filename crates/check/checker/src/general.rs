@@ -136,7 +136,7 @@ pub(crate) fn reconfigures(history: &Recording<'_>, around: &FaultTimeline) -> b
 
 fn asked<'a>(history: &History, options: &'a Options) -> Asked<'a> {
     let Options { consistency_models, rules, examples_max, .. } = options;
-    let claims = Claims::of(&history.header).assuming(&options.assumed());
+    let claims = Claims::of(&history.header).assuming(&options.assumed);
     Asked { consistency_models, claims, rules, examples_max: *examples_max }
 }
 

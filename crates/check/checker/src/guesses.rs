@@ -50,7 +50,7 @@ fn of_failures(
     if report.verdict != Verdict::Invalid || options.contract == Contract::Jepsen {
         return report;
     }
-    let claims = Claims::of(&history.header).assuming(&options.assumed());
+    let claims = Claims::of(&history.header).assuming(&options.assumed);
     let rows = Vec::from_iter(errors::doubtful_failures(history, claims));
     let cited = report.violations().flat_map(|(_, one)| &one.examples).flat_map(|one| &one.ops);
     let cited = cited.filter_map(|op| usize::try_from(*op).ok());

@@ -6,9 +6,6 @@ use perjury_objects::elle::{Workload, consistency_models};
 use perjury_objects::linearizable::ModelName;
 use std::collections::BTreeMap;
 
-/// How the names of assumed claims begin in [`Options::config`]. Programs name every field of [`Options`], so it can get no more.
-const ASSUME: &str = "assume.";
-
 /// Which promises a history is judged by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Contract {
@@ -142,8 +139,10 @@ pub struct Options {
     /// The availability budgets. The plan in the history's header may declare them as well.
     pub budgets: Budgets,
     /// Client, topic and broker settings that were in force, by their Kafka names, for histories that do not record them.
-    /// They override the history's own settings. [Assumed claims](Options::assuming) are kept here too, as `assume.NAME`.
+    /// They override the history's own settings.
     pub config: BTreeMap<String, String>,
+    /// The claims that are assumed to hold, or not to hold, whatever the history says.
+    pub assumed: BTreeMap<Claim, bool>,
     /// Which anomalies to check.
     pub rules: Rules,
 }
@@ -189,16 +188,8 @@ impl Options {
     /// Assumes that a claim holds, or that it does not, whatever the history says.
     #[must_use]
     pub fn assuming(mut self, claim: Claim, holds: bool) -> Self {
-        self.config.insert(format!("{ASSUME}{claim}"), holds.to_string());
+        self.assumed.insert(claim, holds);
         self
-    }
-
-    /// The claims that are assumed to hold, or not to hold.
-    pub fn assumed(&self) -> BTreeMap<Claim, bool> {
-        let assumed = |(name, holds): (&String, &String)| {
-            Some((name.strip_prefix(ASSUME)?.parse().ok()?, holds.parse().ok()?))
-        };
-        self.config.iter().filter_map(assumed).collect()
     }
 
     /// Whether consumers without a position are said to reset by duration (KIP-1106).
@@ -218,12 +209,11 @@ impl Options {
         }
         let via = self.sub_via.iter().map(via).collect::<Vec<_>>().join(",");
         words.extend((!via.is_empty()).then(|| format!("--sub-via={via}")));
-        let settings = self.config.iter().filter(|(name, _)| !name.starts_with(ASSUME));
-        words.extend(settings.map(|(name, value)| format!("--config={name}={value}")));
+        words.extend(self.config.iter().map(|(name, value)| format!("--config={name}={value}")));
         let assumed = |(claim, holds): (&Claim, &bool)| {
             format!("--assume={}{claim}", if *holds { "" } else { "no-" })
         };
-        words.extend(self.assumed().iter().map(assumed));
+        words.extend(self.assumed.iter().map(assumed));
         let mut budgets = self.budgets;
         let declared =
             |(name, ms): (&str, &mut Option<u64>)| Some(format!("--budget={name}={}", (*ms)?));
@@ -292,6 +282,7 @@ impl Default for Options {
             ww_deps: false,
             budgets: Budgets::default(),
             config: BTreeMap::new(),
+            assumed: BTreeMap::new(),
             rules: Rules::default(),
         }
     }

@@ -19,7 +19,6 @@ pub const CLAIMS: &str = "claims";
     Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Claim {
     /// Every send to the history's topics is recorded.
     AllProducers,
@@ -196,7 +195,6 @@ pub(crate) fn flaws(header: &Header) -> Vec<Flaw> {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum ClaimSource {
     /// The format of the history.
     Format,

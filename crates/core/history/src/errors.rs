@@ -30,7 +30,6 @@ pub fn doubtful_failures(history: &History, claims: Claims) -> impl Iterator<Ite
 
 /// What an error says about the operation that ended with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum ErrorMeaning {
     /// The record never left its client.
     Unsent,

@@ -24,7 +24,6 @@ use strum::VariantArray;
     strum::VariantArray,
 )]
 #[serde(into = "&'static str", try_from = "String")]
-#[non_exhaustive]
 pub enum FaultType {
     /// Starts the process of a stopped broker.
     Start,

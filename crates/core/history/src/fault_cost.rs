@@ -2,7 +2,6 @@
 
 /// What a fault does to the processes of its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ProcessEffect {
     /// They keep running.
     Running,
@@ -18,7 +17,6 @@ pub enum ProcessEffect {
 
 /// Which of a node's data a fault can destroy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum DataLoss {
     /// All data stays.
     Nothing,
@@ -30,7 +28,6 @@ pub enum DataLoss {
 
 /// What one kind of fault can cost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FaultCost {
     /// What happens to the processes of its nodes.
     pub process: ProcessEffect,

@@ -2,7 +2,6 @@
 
 /// A change that a cluster should survive without breaking any promise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::EnumMessage)]
-#[non_exhaustive]
 pub enum Maintenance {
     /// A partition's replica moves to another broker, or is removed if there is none, and comes back.
     Reassign,

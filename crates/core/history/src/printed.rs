@@ -22,7 +22,6 @@ pub const QUOTATION: [char; 2] = ['“', '”'];
 
 /// What a file was taken for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct FileAccount {
     /// Its name, without the directories that all files share.
     pub name: String,
@@ -45,7 +44,6 @@ impl FileAccount {
 
 /// What is promised of the way from one side to the other. The values of the history's sends and polls are ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Sides {
     /// Every record arrives.
     pub at_least_once: bool,
@@ -65,7 +63,6 @@ impl Sides {
 /// One row: its function is the name of the variant, and its value the content.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Remark {
     /// A batch in a dump.
     DumpedBatch(Batch),
@@ -99,7 +96,6 @@ impl Remark {
 /// A record batch as `kafka-dump-log` lists it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Batch {
     /// The topic-partition.
     pub key: String,
@@ -172,7 +168,6 @@ impl Batch {
 
 /// Adjacent records that a reader went past.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Passage {
     /// The topic-partition.
     pub key: String,
@@ -192,7 +187,6 @@ pub struct Passage {
 
 /// An offset that a reader printed, and at which a dump has no committed record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct HiddenRead {
     /// The topic-partition.
     pub key: String,
@@ -209,7 +203,6 @@ pub struct HiddenRead {
 
 /// Records in the log of a share group's member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Shared {
     /// The topic-partition.
     pub key: String,

@@ -18,7 +18,6 @@ pub struct ReadError {
 
 /// The ways in which a history file can be unreadable.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReadErrorKind {
     /// Reading failed.
     #[error("reading failed: {0}")]

@@ -11,7 +11,6 @@ pub const CONTROL_READS_MIN: u64 = 10;
 /// What the tested clients and the replicas did once all faults were healed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Recovery {
     /// For how many milliseconds the configured timeouts may hold up a client that works.
     pub timeouts_ms: u64,
@@ -24,7 +23,6 @@ pub struct Recovery {
 /// What has to work again.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Task {
     /// A producer gets a write acknowledged, or a transaction committed.
     #[default]
@@ -46,7 +44,6 @@ pub enum Task {
 /// A task that made no progress.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Stall {
     /// Which one.
     pub task: Task,
@@ -94,7 +91,6 @@ pub struct Stall {
 /// The attempts of the control client, which is a new client of librdkafka that works beside a stuck client.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct ControlWork {
     /// When each successful attempt ended, in nanoseconds of the history.
     pub successes: Vec<i64>,
@@ -120,7 +116,6 @@ pub struct Requests {
 /// How a broker replied to a request.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Reply {
     /// The response had no error. For a Fetch, it had records of a partition in which the client was stuck.
     Served,

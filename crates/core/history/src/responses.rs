@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// The rule of the protocol that a response breaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Defect {
     /// It cannot be decoded in the version of its request.
     Undecodable,
@@ -33,7 +32,6 @@ impl Defect {
 
 /// One or more responses with the same defect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct InvalidResponse {
     /// What is wrong.
     pub defect: Defect,
@@ -93,7 +91,6 @@ impl std::fmt::Display for Call {
 
 /// The responses in a row that refused to write to a topic-partition, or that had no record for a fetch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Unserved {
     /// How many there were, to all clients together.
     pub responses: u64,

@@ -9,7 +9,6 @@ use std::ops::Range;
 /// The offsets from the start of each log up to the start of its leader's local log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct RemoteOffsets {
     /// By topic-partition. Those without a remote record are left out.
     pub offsets: BTreeMap<String, Range<i64>>,

@@ -54,7 +54,6 @@ pub struct Request {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Body {
     Produce(Produce),
     EndTxn {
@@ -169,7 +168,6 @@ pub struct Logged {
 /// What such a line says.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum About {
     /// The in-sync replicas have shrunk to these.
     InSync(Vec<i32>),

@@ -19,7 +19,6 @@ pub struct Ids {
 /// What shows that a topic is lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum TopicLoss {
     /// No broker knows a topic of its name.
     Vanished,
@@ -32,7 +31,6 @@ pub enum TopicLoss {
 /// Why a restart may do harm to a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Risk {
     /// Its partitions have one replica.
     OneReplica,

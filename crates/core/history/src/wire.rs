@@ -20,7 +20,6 @@ pub fn topic_of(key: &str) -> &str {
 /// What a request says, as far as it bears on the fate of records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Request {
     /// A connection begins with the name of its client.
     ApiVersions {
@@ -111,7 +110,6 @@ pub struct Member {
 
 /// The requests that a moment is counted among, each with what counts as its progress.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Api {
     /// Assignments that were asked for.
     Sync,

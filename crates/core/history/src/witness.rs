@@ -11,7 +11,6 @@ pub const FUNCTION: &str = "client-witness";
 /// The value of such a row.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Testimony {
     /// A client's calls and its traffic differ.
     Mismatch(Mismatch),
@@ -80,7 +79,6 @@ pub enum Testimony {
 /// How a client's calls differ from its traffic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Difference {
     /// It returned records that a Fetch response had listed as aborted.
     Aborted,
@@ -123,7 +121,6 @@ pub enum Difference {
 
 /// One difference, with all that it concerns in one topic-partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Mismatch {
     /// Its kind.
     pub difference: Difference,

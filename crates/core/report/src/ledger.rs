@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// A record that a ledger counts as lost or as duplicated.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DamagedRecord {
     /// Whether it is lost. If not, it is duplicated.
     pub is_lost: bool,

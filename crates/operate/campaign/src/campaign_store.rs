@@ -21,7 +21,6 @@ const EXECUTOR_LOCK: &str = "executor.lock";
 
 /// Why an operation on campaigns failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CampaignStoreError {
     /// A file system error or an invalid name.
     #[error(transparent)]

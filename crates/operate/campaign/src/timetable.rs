@@ -22,7 +22,6 @@ const CRON_BYTES_MAX: usize = 200;
 
 /// Why a timetable cannot be set or executed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum TimetableError {
     /// The expression is invalid, or names no time in the future.
     #[error(

@@ -19,7 +19,6 @@ const SLACK: TimeDelta = TimeDelta::seconds(2);
 
 /// Why log files add nothing to a history.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum BrokerLogError {
     /// Lines cannot be placed in it.
     #[error("the history does not say when it began, so broker logs cannot be placed in it")]

@@ -38,7 +38,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// Why a run produced no report.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RunError {
     /// The plan is invalid.
     #[error("{0}")]

@@ -19,7 +19,6 @@ const REFUSED: i32 = 254;
 
 /// Why the history of a run has no report.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum JudgeError {
     /// It cannot be read.
     #[error(transparent)]

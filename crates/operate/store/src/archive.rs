@@ -44,7 +44,6 @@ impl Contents {
 
 /// Why an archive is not a run.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum UnpackError {
     /// It cannot be read, or its files cannot be written.
     #[error("cannot unpack the run: {0}")]

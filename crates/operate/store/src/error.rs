@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 /// Why an operation on a store failed. Every variant names the path.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum StoreError {
     /// A file system error.
     #[error("cannot {action} {}: {source}", path.display())]

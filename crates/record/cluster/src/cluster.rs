@@ -85,7 +85,6 @@ impl std::fmt::Debug for ClusterOptions {
 
 /// Why a topic could not be created.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum TopicError {
     /// The cluster refused it, or could not be reached.
     #[error("cannot create topic {topic}: {source}")]

@@ -10,7 +10,6 @@ use std::fmt;
 /// Why a cluster did not form, as far as the evidence says.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "cause")]
-#[non_exhaustive]
 pub enum LikelyCause {
     /// A port that the node needs belongs to another process.
     PortTaken {

@@ -8,7 +8,6 @@ use crate::witness::FaultWitness;
 
 /// Why a driver operation failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum DriverError {
     /// There is no such node.
     #[error("there is no node {0}")]

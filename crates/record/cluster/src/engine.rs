@@ -173,7 +173,6 @@ pub(crate) fn said(error: &Error) -> String {
 /// A change to containers. Changes are undone in the order of the variants: a broker needs its network when it starts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum ContainerChange {
     /// A container was paused.
     Paused {

@@ -22,7 +22,6 @@ const UNMOUNT_PAUSE: Duration = Duration::from_millis(50);
 /// namespace, which could otherwise keep it while closed connections have data to deliver.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "action")]
-#[non_exhaustive]
 pub enum UndoAction {
     /// A process was stopped by SIGSTOP; SIGCONT undoes it.
     Stopped {

@@ -257,7 +257,6 @@ impl From<TxnError> for OpError {
 
 /// Why a consumer call failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum AskError {
     /// The client did not return. The consumer is unusable.
     #[error("the client did not return within its own time limit and {} s more", STUCK.as_secs())]

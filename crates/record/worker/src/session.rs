@@ -22,7 +22,6 @@ use std::time::Duration;
 
 /// Why a thread had to stop.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SessionError {
     /// An event could not be recorded: the run cannot continue, since it could no longer be judged.
     #[error(transparent)]

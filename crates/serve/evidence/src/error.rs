@@ -2,7 +2,6 @@
 
 /// Why a bundle could not be made or read. A failed verification is not an error: see [`crate::Verification`].
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum EvidenceError {
     /// The run cannot be loaded from the store, or a file system operation failed.
     #[error(transparent)]

@@ -99,7 +99,6 @@ impl FromStr for Tracker {
 
 /// Why a request cannot be built, or a response cannot be parsed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum TicketError {
     /// The address cannot be used.
     #[error("{url:?} cannot be used as a tracker's address: {why}")]

@@ -207,7 +207,6 @@ impl AppState {
 
 /// Why the server cannot start or continue.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ServeError {
     /// The store cannot be opened.
     #[error(transparent)]

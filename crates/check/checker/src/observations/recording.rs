@@ -38,7 +38,7 @@ pub(crate) fn read_share<'h>(
     options: &Options,
 ) -> (Recording<'h>, FaultTimeline) {
     let functions = (0..=u8::MAX).map_while(|id| history.f_of(id));
-    let claims = Claims::of(&history.header).assuming(&options.assumed());
+    let claims = Claims::of(&history.header).assuming(&options.assumed);
     let recorder = Recorder::of(history);
     let ops = functions.map(|f| Op::recorded_by(recorder, f)).collect();
     let mut recording = Recording {

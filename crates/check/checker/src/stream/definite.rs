@@ -49,7 +49,7 @@ pub(super) fn violations(window: &Window, options: &Options, tally: &Tally) -> V
     let history = window.history();
     let mut options = options.clone();
     let lost: BTreeMap<Claim, bool> = window.lost().iter().map(|claim| (*claim, false)).collect();
-    let claims = Claims::of(&history.header).assuming(&options.assumed()).assuming(&lost);
+    let claims = Claims::of(&history.header).assuming(&options.assumed).assuming(&lost);
     // A later part of a history lacks `started-empty` by itself, and only for what came before its first event.
     let lost = lost.into_iter().filter(|(claim, _)| *claim != Claim::StartedEmpty);
     options = lost.fold(options, |options, (claim, holds)| options.assuming(claim, holds));

@@ -114,8 +114,7 @@ fn any_other_unit_is_asked_for_where_it_decides() {
     for (text, unit, expected) in
         [(&outage(|ms| json!(ms)), "ms", "invalid"), (&unix, "ns", "valid")]
     {
-        let mut reading = Reading::default();
-        reading.time_unit = unit.parse().ok();
+        let reading = Reading { time_unit: unit.parse().ok(), ..Reading::default() };
         assert_eq!(result(&read(&[("h", text)], &reading), "--budget=gap_ms=2000"), expected);
     }
 }

@@ -23,7 +23,6 @@ use crate::jsonl;
 
 /// A history file format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum FileFormat {
     /// The native format: a header, then one event per line.
     Jsonl,

@@ -8,7 +8,6 @@ use std::str::FromStr;
 
 /// How files are read. The default recognises everything from their content.
 #[derive(Debug, Clone, Default)]
-#[non_exhaustive]
 pub struct Reading {
     /// The format of a single file.
     pub format: Option<FileFormat>,

@@ -47,7 +47,6 @@ pub struct Period {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "DiagramState")]
-#[non_exhaustive]
 pub enum State {
     /// It led or owned a topic-partition, or had a transaction open.
     Active,
@@ -91,7 +90,6 @@ pub struct Event {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "DiagramMark")]
-#[non_exhaustive]
 pub enum Mark {
     /// Nothing is wrong with it.
     #[default]

@@ -17,7 +17,6 @@ const CALIBRATION: &str = "calibration.json";
 
 /// Why a calibration cannot be made or read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum CalibrationError {
     /// The design is invalid.
     #[error(transparent)]

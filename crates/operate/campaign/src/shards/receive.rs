@@ -25,7 +25,6 @@ const ENTRY_BYTES_MAX: u64 = 256 << 10;
 
 /// Why an upload is not accepted.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum UploadError {
     /// No shard has reported under this key.
     #[error("no shard has begun this campaign")]

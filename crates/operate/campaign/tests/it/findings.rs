@@ -52,7 +52,6 @@ fn leading(bug: Bug) -> &'static [&'static str] {
         Bug::LogStartTooLow => &["deleted-record-read"],
         Bug::LateOffsetForTime => &["wrong-offset-for-time"],
         Bug::RequestsOvertake => &["int-nonmonotonic-send", "nonmonotonic-send"],
-        other => panic!("say which promise {other} breaks"),
     }
 }
 

@@ -42,7 +42,6 @@ struct Parsed {
 
 /// Why a window cannot be read.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PagedError {
     /// The history is malformed; the message has line and column.
     #[error(transparent)]

@@ -40,7 +40,6 @@ const FRESH: Duration = Duration::from_secs(2);
 
 /// What can go wrong with the index. None of it touches a run directory.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum IndexError {
     /// SQLite failed.
     #[error("the index of the runs failed: {0}{advice}", advice = advice(.0))]

@@ -95,7 +95,6 @@ pub struct NewTopic {
 
 /// Why a request to a broker got no usable response.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ProbeError {
     /// The connection failed.
     #[error("cannot connect to {address}: {source}")]

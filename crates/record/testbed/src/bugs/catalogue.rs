@@ -11,7 +11,6 @@ use strum::{EnumMessage, EnumProperty, IntoStaticStr, VariantArray};
 #[serde(rename_all = "kebab-case")]
 #[derive(strum::Display, EnumMessage, EnumProperty, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Bug {
     /// `acks=all` is answered after the leader's own append, before any follower has the record.
     /// When the leader dies, the new leader lacks the tail and the old one truncates it on return:

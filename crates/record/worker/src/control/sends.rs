@@ -56,11 +56,15 @@ impl StuckSends {
                 Destination::Partition(partition) => vec![partition],
                 Destination::Transaction => Vec::from_iter(0..role.topic.partitions),
             };
-            let mut stall = Stall::default();
-            stall.keys = partitions.iter().map(|partition| role.topic.key(*partition)).collect();
-            stall.id = role.transactional.as_ref().map(|own| own.id.clone());
-            (stall.process, stall.since, stall.until) = (Some(process), now, now);
-            stall.has_worked = true;
+            let stall = Stall {
+                keys: partitions.iter().map(|partition| role.topic.key(*partition)).collect(),
+                id: role.transactional.as_ref().map(|own| own.id.clone()),
+                process: Some(process),
+                since: now,
+                until: now,
+                has_worked: true,
+                ..Stall::default()
+            };
             let control = Control::beside(
                 shared,
                 Job::Write { role: role.clone(), partitions },

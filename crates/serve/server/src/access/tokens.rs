@@ -28,7 +28,6 @@ const ID_DIGITS: usize = 32;
 
 /// Why tokens cannot be read or changed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum TokenError {
     /// A file system error.
     #[error(transparent)]

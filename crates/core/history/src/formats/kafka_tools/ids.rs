@@ -6,7 +6,6 @@ use crate::read_error::{Fault, ReadErrorKind};
 
 /// Where a record has its id.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Id {
     /// The column or the group `id` if there is one, else the value, or the line of a list.
     #[default]

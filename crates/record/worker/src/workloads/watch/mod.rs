@@ -84,18 +84,14 @@ pub async fn any_broker(shared: &Shared) -> Result<Connection, ProbeError> {
 /// # Errors
 /// When that cannot be recorded.
 pub fn record_stalls(shared: &Shared, stalls: Vec<Stall>) -> Result<(), SessionError> {
-    let mut recovery = Recovery::default();
-    recovery.stalls = stalls;
-    crate::recovery::record(shared, recovery, 0)
+    crate::recovery::record(shared, Recovery { stalls, ..Recovery::default() }, 0)
 }
 
 /// A task that has not succeeded from this time of the history until now.
 #[must_use]
 pub fn stall(shared: &Shared, task: Task, since: i64, keys: Vec<String>) -> Stall {
-    let mut stall = Stall::default();
-    (stall.task, stall.keys, stall.has_worked) = (task, keys, true);
-    (stall.since, stall.until) = (since, shared.recorder.now());
-    stall
+    let until = shared.recorder.now();
+    Stall { task, keys, has_worked: true, since, until, ..Stall::default() }
 }
 
 /// Reads the records as they come, until `stop` is cancelled.
