@@ -96,8 +96,8 @@ fn plan_files() {
 #[test]
 fn report_json() {
     let lead = "This page describes the report that `--output json` prints and that each run directory contains. [Read a \
-          report](read-a-report.md) says where to begin. Later \
-                releases may add fields, but will not remove any. `/openapi.json` of `perjury serve` has the same types as JSON Schemas.";
+          report](read-a-report.md) says where to begin. Ignore \
+                fields that you do not know. `/openapi.json` of `perjury serve` has the same types as JSON Schemas.";
     let all = &perjury_server::openapi().unwrap()["components"]["schemas"];
     let types = schema::page(&all["Report"], all);
     expect_current("report-json.md", "report.json", &format!("{lead}\n\n{types}"));

@@ -80,6 +80,15 @@ fn bad_arguments_end_with_254_and_name_what_works() {
 }
 
 #[test]
+fn a_removed_option_is_refused() {
+    for (command, option) in [("runs", "--json"), ("run", "--formation-limit=7s")] {
+        let output = perjury(&[command, option, "--store", "/nowhere", "--help"]);
+        assert_eq!(output.status.code(), Some(254), "{option}");
+        assert!(stderr(&output).contains("unexpected argument"), "{}", stderr(&output));
+    }
+}
+
+#[test]
 fn help_and_version_go_to_stdout_and_succeed() {
     for args in [["--help"], ["--version"]] {
         let output = perjury(&args);

@@ -15,7 +15,7 @@ mod txn_text;
 mod unnamed;
 
 pub use kafka_tools::{Id, Pattern, read_sides};
-pub use read::{Sources, read_any, read_files, read_logs, read_with};
+pub use read::{Sources, read_any, read_files, read_with};
 pub use reading::{BadOption, Column, FileRole, Reading, TimeUnit};
 
 use crate::columns::History;

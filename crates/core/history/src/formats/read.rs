@@ -21,20 +21,6 @@ use std::io::BufRead;
 /// Files, each with its name for messages. Their buffers should be large: a format is recognised by what the first read returns.
 pub type Sources<'a> = [(&'a str, &'a mut dyn BufRead)];
 
-/// Reads the named logs of several clients as one history. They may come from Kafka clients, from etcd's robustness tests, or from
-/// any client that records operations as Jepsen does. In all other formats, each file is a separate history.
-///
-/// # Errors
-/// Reports the file, line and column of the first error, or that a source is not such a client log.
-pub fn read_logs(
-    sources: &mut [(&str, &mut dyn BufRead)],
-    options: &ReadOptions,
-) -> Result<History, ReadError> {
-    let mut sources: Vec<_> =
-        sources.iter_mut().map(|(name, source)| (*name, &mut **source as _)).collect();
-    Ok(several(&mut sources, &Reading::default(), options)?.history)
-}
-
 /// A history, and what its files were taken for.
 struct Read {
     history: History,
@@ -42,7 +28,8 @@ struct Read {
     time_unit: Option<TimeUnit>,
 }
 
-/// Reads one history, or the logs of several clients as one, in the way that the user describes. A `jepsen.log` after the history of its
+/// Reads one history, or the logs of several clients as one, in the way that the user describes. The logs may come from Kafka clients,
+/// from etcd's robustness tests, or from any client that records operations as Jepsen does. A `jepsen.log` after the history of its
 /// run only adds the consistency models that it states.
 ///
 /// # Errors

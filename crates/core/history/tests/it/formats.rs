@@ -3,7 +3,7 @@
 use crate::common;
 
 use common::events;
-use perjury_history::formats::{detect, read_any, read_logs};
+use perjury_history::formats::{Reading, detect, read_any, read_files};
 use perjury_history::{
     Event, F, FileFormat, Header, History, HistoryBuilder, Kind, Mop, PROCESSES, Payload,
     ProblemKind, Process, ReadOptions, Record, Scalar, edn, wellformed,
@@ -363,7 +363,7 @@ fn together(files: &[String]) -> Result<History, perjury_history::ReadError> {
     let names = ["a.jsonl", "b.jsonl", "c.jsonl"].into_iter();
     let mut sources: Vec<_> =
         names.zip(&mut texts).map(|(name, text)| (name, text as &mut dyn BufRead)).collect();
-    read_logs(&mut sources, &ReadOptions::default())
+    read_files(&mut sources, &Reading::default(), &ReadOptions::default())
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! What Kafka's own tools print, by example.
 
-use perjury_history::formats::{OPEN, detect, read_any, read_logs};
+use perjury_history::formats::{OPEN, Reading, detect, read_any, read_files};
 use perjury_history::{Event, F, FileFormat, History, Kind, Mop, Payload, ReadOptions, Scalar};
 use std::io::BufRead;
 
@@ -120,10 +120,11 @@ fn a_client_without_errors_leaves_an_empty_file() {
     let (mut errors, mut sent, mut read) = (&b""[..], SENT.as_bytes(), read.as_bytes());
     let mut logs: [(&str, &mut dyn BufRead); 3] =
         [("p.err", &mut errors), ("p.log", &mut sent), ("c.log", &mut read)];
-    let history = read_logs(&mut logs, &ReadOptions::default()).expect("a history");
+    let history =
+        read_files(&mut logs, &Reading::default(), &ReadOptions::default()).expect("a history");
     assert_eq!(records(&history).len(), 1);
     let mut alone: [(&str, &mut dyn BufRead); 1] = [("p.err", &mut &b""[..])];
-    assert!(read_logs(&mut alone, &ReadOptions::default()).is_err());
+    assert!(read_files(&mut alone, &Reading::default(), &ReadOptions::default()).is_err());
 }
 
 #[test]
@@ -173,7 +174,8 @@ fn several_files_are_clients_of_one_run() {
     let (mut producer, mut consumer) = (SENT.as_bytes(), consumed.as_bytes());
     let mut sources: [(&str, &mut dyn BufRead); 2] =
         [("producer.log", &mut producer), ("consumer.log", &mut consumer)];
-    let history = read_logs(&mut sources, &ReadOptions::default()).expect("a history");
+    let history =
+        read_files(&mut sources, &Reading::default(), &ReadOptions::default()).expect("a history");
     let rows: Vec<(&F, Kind)> =
         (0..history.len()).map(|i| (history.f(i), history.kind(i))).collect();
     assert_eq!(rows, [(&F::Send, Kind::Ok), (&F::Poll, Kind::Ok)]);
@@ -240,7 +242,7 @@ fn a_pasted_command_is_no_record_of_kcat() {
         let text = format!("{before}\n{end}");
         let mut logs: [(&str, &mut dyn BufRead); 2] =
             [("p.log", &mut SENT.as_bytes()), ("c.log", &mut text.as_bytes())];
-        read_logs(&mut logs, &ReadOptions::default()).is_ok()
+        read_files(&mut logs, &Reading::default(), &ReadOptions::default()).is_ok()
     };
     for command in [
         "$ kcat -C -e -t t",

@@ -96,11 +96,9 @@ impl Calibrations {
     /// [`CalibrationError::NoSuchCalibration`], or [`CalibrationError::Json`] for a file that is damaged.
     pub fn load(&self, id: &str) -> Result<Calibration, CalibrationError> {
         let stored: Calibration = self.read(id, CALIBRATION)?;
-        if stored.time_scale > 0 {
-            return Ok(stored);
-        }
-        // The summaries of release 0.1.0 have it under another name, which the design knows.
-        Ok(Calibration { time_scale: self.design(id)?.time_scale, ..stored })
+        // Release 0.1.0 stored only `pace`, and 0.2.0 only `time_scale`.
+        let time_scale = stored.time_scale.max(stored.pace);
+        Ok(Calibration { time_scale, pace: time_scale, ..stored })
     }
 
     /// Loads the design of a calibration.
