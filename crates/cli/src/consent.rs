@@ -3,7 +3,7 @@
 use crate::exit::usage;
 use anyhow::Result;
 use perjury_cluster::drivers::containers;
-use perjury_cluster::{FaultDomain, FaultKind};
+use perjury_cluster::{FaultDomain, FaultType};
 use perjury_run::{Access, Clusters, RunPlan};
 use std::collections::BTreeSet;
 use std::io::{BufRead, IsTerminal};
@@ -39,11 +39,11 @@ pub(crate) fn agreed<'a>(
 /// # Errors
 /// When the user does not agree, or cannot be asked.
 pub(crate) fn to_break_containers(plan: &mut RunPlan) -> Result<()> {
-    let breaks = |fault: &FaultKind| {
+    let breaks = |fault: &FaultType| {
         fault.injection().is_some_and(|fault| fault.domain() != FaultDomain::Frames)
     };
     let faults: Vec<&str> =
-        plan.worker.fault_kinds().into_iter().filter(breaks).map(FaultKind::as_str).collect();
+        plan.worker.fault_kinds().into_iter().filter(breaks).map(FaultType::as_str).collect();
     if plan.cluster.containers.is_empty() || plan.cluster.own || faults.is_empty() {
         return Ok(());
     }

@@ -11,7 +11,7 @@ use perjury_cluster::doctor::{self, Finding, Severity};
 use perjury_cluster::privileges::{external_faults, possible_faults};
 use perjury_cluster::probe::Security;
 use perjury_cluster::{
-    Cluster, Driver, FaultKind, FormationError, GuardCommand, LikelyCause, RunContext, Scratch,
+    Cluster, Driver, FaultType, FormationError, GuardCommand, LikelyCause, RunContext, Scratch,
     compare,
 };
 use perjury_run::{Author, Clusters, Console, RunError, RunPlan, Settings};
@@ -54,7 +54,7 @@ struct Diagnosis {
     /// The commands that allow every workload there.
     acls: Vec<String>,
     findings: Vec<Finding>,
-    faults: Vec<(FaultKind, Result<(), String>)>,
+    faults: Vec<(FaultType, Result<(), String>)>,
     formation_ms: Option<u64>,
     failure: Option<Box<FormationError>>,
 }

@@ -9,7 +9,7 @@ use clap::builder::PossibleValuesParser;
 use clap_complete::Shell;
 use perjury_run::{DRIVERS, Workload};
 use perjury_testbed::Bug;
-use perjury_worker::plan::FaultKind;
+use perjury_worker::plan::FaultType;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -40,11 +40,11 @@ pub(crate) fn completions(args: &Completions) -> Result<ExitCode> {
 
 /// Offers the values of the options that are checked only when a plan is resolved, which clap therefore does not know.
 fn with_values(arg: Arg) -> Arg {
-    let composed = [FaultKind::KillAll, FaultKind::RollingRestart, FaultKind::IsolateLeader];
+    let composed = [FaultType::KillAll, FaultType::RollingRestart, FaultType::IsolateLeader];
     let faults = || {
-        FaultKind::injectable()
+        FaultType::injectable()
             .chain(composed)
-            .map(FaultKind::as_str)
+            .map(FaultType::as_str)
             .chain(perjury_history::Maintenance::ALL.iter().map(|one| one.as_str()))
     };
     let values: Vec<&'static str> = match arg.get_id().as_str() {

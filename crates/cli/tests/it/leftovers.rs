@@ -11,7 +11,7 @@ use crate::support::{alone, binary, latest, left_out, perjury, processes_of, std
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use perjury_cluster::undo::{self, UndoAction};
-use perjury_cluster::{FaultDomain, FaultKind, NodeCapabilities, privileges};
+use perjury_cluster::{FaultDomain, FaultType, NodeCapabilities, privileges};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::Value;
@@ -84,7 +84,7 @@ struct Running {
 
 impl Running {
     /// Starts a run that injects these faults at its beginning and never heals them.
-    fn start(faults: &[(FaultKind, &str)], seed: u64) -> Self {
+    fn start(faults: &[(FaultType, &str)], seed: u64) -> Self {
         let store = tempfile::tempdir().unwrap();
         let load = ["--time-limit", "900s", "--rate", "100", "--concurrency", "4"];
         let mut command = binary();
@@ -182,7 +182,7 @@ fn told(action: &UndoAction) -> Option<&'static str> {
 }
 
 /// Kills a run in the middle of these faults and has the doctor clean up. Returns the faults that were not witnessed.
-fn killed_in_the_middle_of(faults: &[(FaultKind, &str)], seed: u64) -> Result<(), String> {
+fn killed_in_the_middle_of(faults: &[(FaultType, &str)], seed: u64) -> Result<(), String> {
     let mut run = Running::start(faults, seed);
     let outcomes = run.injected(faults.len());
     let open = undo::pending(&run.journal()).unwrap();
@@ -219,9 +219,9 @@ fn killed_in_the_middle_of(faults: &[(FaultKind, &str)], seed: u64) -> Result<()
 }
 
 /// The kinds of faults that can be injected here into the embedded cluster; reports those that the machine does not allow.
-fn possible() -> Vec<FaultKind> {
+fn possible() -> Vec<FaultType> {
     let mut impossible = Vec::new();
-    let can = |(kind, outcome): (FaultKind, Result<(), String>)| match outcome {
+    let can = |(kind, outcome): (FaultType, Result<(), String>)| match outcome {
         Ok(()) => Some(kind),
         Err(why) => {
             impossible.push(format!("{kind}: {why}"));
@@ -246,7 +246,7 @@ fn after_sigkill_in_the_middle_of_the_faults_of_each_plane_the_doctor_restores_t
     };
     // Faults that kill or stop a process go three at a time, one per node; the others do not interfere with each other.
     let nodes = ["node:1", "node:2", "node:3"];
-    let mut groups: Vec<Vec<(FaultKind, &str)>> = of(&[FaultDomain::Process, FaultDomain::Files])
+    let mut groups: Vec<Vec<(FaultType, &str)>> = of(&[FaultDomain::Process, FaultDomain::Files])
         .chunks(3)
         .map(|three| three.iter().copied().zip(nodes).collect())
         .collect();
@@ -269,14 +269,14 @@ fn after_sigkill_in_the_middle_of_each_kind_of_fault_the_doctor_restores_the_mac
         let seen = (1..=4).map(|seed| killed_in_the_middle_of(&[(kind, "leader")], seed));
         let unseen: Vec<_> = seen.take_while(Result::is_err).collect();
         // Without an earlier failover there is no previous leader to name, so that fault has no effect.
-        assert_eq!(unseen.len() == 4, kind == FaultKind::StaleMetadata, "{kind}: {unseen:#?}");
+        assert_eq!(unseen.len() == 4, kind == FaultType::StaleMetadata, "{kind}: {unseen:#?}");
     }
 }
 
 #[test]
 fn a_stopped_node_does_not_outlive_its_run_even_if_the_guard_was_killed_before() {
     let _turn = alone();
-    let mut run = Running::start(&[(FaultKind::Pause, "leader")], 1);
+    let mut run = Running::start(&[(FaultType::Pause, "leader")], 1);
     run.injected(1);
     kill(Pid::from_raw(run.guard()), Signal::SIGKILL).unwrap();
     run.sigkill();

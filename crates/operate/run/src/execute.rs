@@ -23,7 +23,7 @@ use chrono::Utc;
 use futures::future::join_all;
 use perjury_checker::{Report, Verdict};
 use perjury_cluster::contact::ContactError;
-use perjury_cluster::{Cluster, FaultKind, FormationError, GuardCommand, RunContext, TopicError};
+use perjury_cluster::{Cluster, FaultType, FormationError, GuardCommand, RunContext, TopicError};
 use perjury_history::note::RunNote;
 use perjury_store::{RunDir, RunId, Store, StoreError};
 use perjury_worker::driver::ClientDriver;
@@ -333,7 +333,7 @@ async fn prepare_all(
     let (console, mut clients) = (means.console, Vec::new());
     for Begun { plan, dir, .. } in &mut *all {
         let mut notes = crate::preflight::warnings(plan);
-        if plan.worker.fault_kinds().contains(&FaultKind::LoseTail) {
+        if plan.worker.fault_kinds().contains(&FaultType::LoseTail) {
             notes.extend(
                 crate::preflight::unknown_syncs(plan, dir.path()).map(|why| why.to_string()),
             );

@@ -13,7 +13,7 @@ use perjury_worker::client::StartAt;
 use perjury_worker::generator::OpStream;
 use perjury_worker::nemesis;
 use perjury_worker::observe::CurrentFault;
-use perjury_worker::plan::{FaultKind, PlannedFault, Target};
+use perjury_worker::plan::{FaultType, PlannedFault, Target};
 use perjury_worker::recorder::{Draft, RecorderError};
 use perjury_worker::session::{Session, Shared};
 use std::sync::Arc;
@@ -188,7 +188,7 @@ fn kill_of_leader(shared: &Shared, fault: u32, partition: i32) -> Shared {
         at_ms: 0,
         duration_ms: plan.fault_duration_ms,
         on: None,
-        f: FaultKind::Kill.into(),
+        f: FaultType::Kill.into(),
         target: Target::Leader,
         partition,
         pick: 0,

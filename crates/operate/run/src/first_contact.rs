@@ -136,7 +136,7 @@ pub(crate) async fn leave_survey(
     let faults = possible_faults(driver).await.into_iter().filter(|(_, how)| how.is_ok());
     let mut possible: Vec<Action> = faults.map(|(kind, _)| kind.into()).collect();
     if crate::preflight::unknown_syncs(plan, dir.path()).is_some() {
-        possible.retain(|action| *action != perjury_cluster::FaultKind::LoseTail);
+        possible.retain(|action| *action != perjury_cluster::FaultType::LoseTail);
     }
     let may_change = plan.cluster.may_move_leaders();
     if may_change && serves(&[ApiKey::AlterPartitionReassignments, ApiKey::ElectLeaders]) {

@@ -3,7 +3,7 @@
 use crate::plan::RunPlan;
 use perjury_history::{Acks, IsolationLevel};
 use perjury_testbed::{Bug, ClientNeed};
-use perjury_worker::plan::{FaultKind, PlannedFault, Shape, Target, WorkerPlan, Workload};
+use perjury_worker::plan::{FaultType, PlannedFault, Shape, Target, WorkerPlan, Workload};
 
 /// A sentence for each such bug, which says what it needs.
 pub(crate) fn hidden_bugs(plan: &RunPlan) -> Vec<String> {
@@ -99,10 +99,10 @@ fn aims_at(plan: &WorkerPlan, bug: Bug) -> bool {
 }
 
 /// Whether the plan injects this fault, under its name or under another: `kill-all` is a `kill` of `all`.
-fn injects(plan: &WorkerPlan, kind: FaultKind) -> bool {
+fn injects(plan: &WorkerPlan, kind: FaultType) -> bool {
     let target = match kind {
-        FaultKind::KillAll => Some(Target::All),
-        FaultKind::IsolateLeader => Some(Target::Leader),
+        FaultType::KillAll => Some(Target::All),
+        FaultType::IsolateLeader => Some(Target::Leader),
         _ => None,
     };
     let is_same = |fault: &PlannedFault| {

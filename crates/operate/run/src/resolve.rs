@@ -12,7 +12,7 @@ use perjury_cluster::{DISK_MIB, FaultSettings, Placement};
 use perjury_history::{Acks, IsolationLevel};
 use perjury_secrets::{is_reference, is_secret_name};
 use perjury_worker::plan::{
-    Action, ClientSettings, FaultKind, Inherited, Shape, Target, TopicSettings, TransactionMix,
+    Action, ClientSettings, FaultType, Inherited, Shape, Target, TopicSettings, TransactionMix,
     WorkerPlan, Workload, burst, transaction_timeout_ms,
 };
 use perjury_worker::properties::{self, Gathered};
@@ -372,7 +372,7 @@ impl Settings {
         let Some(names) = &self.nemesis else {
             // A cluster that was there before is broken only where its owner says so.
             let foreign = cluster.capabilities().takes_addresses && !cluster.own;
-            return Ok(if foreign { Vec::new() } else { vec![FaultKind::Kill.into()] });
+            return Ok(if foreign { Vec::new() } else { vec![FaultType::Kill.into()] });
         };
         let asked = names.iter().filter(|name| *name != "none");
         asked.map(|name| name.parse().map_err(|why| format!("nemesis: {why}"))).collect()

@@ -7,7 +7,7 @@ use crate::plan::{RunPlan, Scenario};
 use crate::settings::Settings;
 use crate::values::{Clients, Pair, Span};
 use perjury_history::Acks;
-use perjury_worker::plan::{FaultKind, Shape, Target};
+use perjury_worker::plan::{FaultType, Shape, Target};
 use std::time::Duration;
 
 /// A named run.
@@ -126,7 +126,7 @@ fn raft_failover(plan: &mut RunPlan) {
     worker.topic.partitions = i32::try_from(plan.cluster.nodes).unwrap_or(1);
     worker.concurrency = 1;
     worker.schedule.clear();
-    worker.nemesis.retain(|fault| *fault == FaultKind::Kill);
+    worker.nemesis.retain(|fault| *fault == FaultType::Kill);
     worker.targets = vec![Target::Leader];
     worker.fault_duration_ms = worker.fault_duration_ms.max(FAILOVER_DEAD_MS);
     let patience = worker.fault_duration_ms + FAILOVER_PATIENCE_MS;
@@ -217,7 +217,7 @@ mod tests {
         for name in ["acks1-lost-leader", "unclean-election"] {
             let plan = settled(name, Settings::default()).unwrap();
             let [pause, kill] = plan.worker.schedule.as_slice() else { panic!("{name}") };
-            assert_eq!((pause.f, kill.f), (FaultKind::Pause.into(), FaultKind::Kill.into()));
+            assert_eq!((pause.f, kill.f), (FaultType::Pause.into(), FaultType::Kill.into()));
             assert!(pause.at_ms < kill.at_ms && kill.at_ms < pause.end_ms(), "{name}");
             assert!(pause.end_ms() < kill.end_ms(), "{name}: the dead leader comes back last");
         }

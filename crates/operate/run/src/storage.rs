@@ -87,12 +87,12 @@ mod tests {
     #[test]
     fn logs_stay_in_place_under_the_plugin_that_would_lose_their_segments() {
         use perjury_history::Maintenance;
-        use perjury_worker::plan::{Action, FaultKind};
+        use perjury_worker::plan::{Action, FaultType};
         for is_tiered in [false, true] {
             let settings = format!("cluster = 'kafka'\nlog_dirs = 2\ntiered_storage = {is_tiered}");
             let cluster = plan(&settings).unwrap().cluster;
             for action in [
-                Action::Fault(FaultKind::LogDirFailure),
+                Action::Fault(FaultType::LogDirFailure),
                 Action::Maintenance(Maintenance::MoveLogDir),
             ] {
                 assert_eq!(cluster.has_storage_for(action), !is_tiered, "{action}");

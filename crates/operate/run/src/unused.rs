@@ -7,7 +7,7 @@ use crate::drivers::NodeSettings;
 use crate::plan::{ClusterPlan, RunPlan};
 use crate::settings::Settings;
 use perjury_cluster::faults::describe;
-use perjury_worker::plan::{FaultKind, Shape, WorkerPlan};
+use perjury_worker::plan::{FaultType, Shape, WorkerPlan};
 
 impl Settings {
     /// Refuses a setting that asks for another cluster than this one.
@@ -150,10 +150,10 @@ fn of_clients(worker: &WorkerPlan) -> [Unused; 3] {
 }
 
 /// Whether a fault reads this key of `--fault-set`.
-fn reads(kind: FaultKind, key: &str) -> bool {
-    let is_read_by = |kind: FaultKind| describe(kind).settings.contains(&key);
+fn reads(kind: FaultType, key: &str) -> bool {
+    let is_read_by = |kind: FaultType| describe(kind).settings.contains(&key);
     // The other keys, such as `recover-ms`, are about the whole schedule.
-    is_read_by(kind) || !FaultKind::injectable().any(is_read_by)
+    is_read_by(kind) || !FaultType::injectable().any(is_read_by)
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::trouble::{self, Trouble, harness};
 use crate::{diagnosis, faults, pacing};
 use parking_lot::Mutex;
 use perjury_app_checker::{Action, Counts, End, Entry, Failure, Point, Trial, When};
-use perjury_cluster::{FaultKind, Scratch};
+use perjury_cluster::{FaultType, Scratch};
 use perjury_history::wire::{Api, Moment, Offsets, Request};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -311,7 +311,7 @@ async fn conduct(
         let end = scripted.await;
         // Its data is thrown away, and Apache Kafka takes seconds to shut down in order. One that is not killed is stopped.
         for node in cluster.driver().nodes() {
-            let _ = cluster.driver().control(FaultKind::Kill, node).await;
+            let _ = cluster.driver().control(FaultType::Kill, node).await;
         }
         cluster.shutdown().await;
         end

@@ -7,7 +7,7 @@ use crate::doctor::Severity;
 use crate::driver::Driver;
 use crate::driver_error::{DriverError, to_each};
 use crate::events::{ClusterNote, Observation};
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::formation::{Formation, FormationError};
 use crate::forming::{Look, just_started, look_at, with_ports};
 use crate::node::NodeId;
@@ -187,7 +187,7 @@ impl Cluster {
                     let seen = Observation::FormationRetried(error.as_ref().into());
                     self.driver.events().emit(error.node, seen);
                     to_each(&self.driver.nodes(), |node| {
-                        self.driver.control(FaultKind::Stop, node)
+                        self.driver.control(FaultType::Stop, node)
                     })
                     .await;
                     attempts += 1;
@@ -244,7 +244,7 @@ impl Cluster {
         let started = Instant::now();
         let elapsed_ms = || whole_ms(started.elapsed());
         let starts =
-            to_each(&self.driver.nodes(), |node| self.driver.control(FaultKind::Start, node)).await;
+            to_each(&self.driver.nodes(), |node| self.driver.control(FaultType::Start, node)).await;
         if let Some((node, Err(error))) = starts.into_iter().find(|(_, start)| start.is_err()) {
             return Err(Box::new(FormationError::not_started(node, elapsed_ms(), &error)));
         }
@@ -381,7 +381,7 @@ impl Cluster {
     /// Carries out an action that ends, stops or starts a node's process, and informs the view when the node is down.
     pub(crate) async fn change_process(
         &self,
-        kind: FaultKind,
+        kind: FaultType,
         node: NodeId,
         action: impl Future<Output = Result<FaultWitness, DriverError>>,
     ) -> Result<FaultWitness, DriverError> {
@@ -395,7 +395,7 @@ impl Cluster {
             let signal_ns = outcome.as_ref().ok().and_then(|witness| witness.signal_ns);
             self.view.update(events, Some(node), |view| view.set_fault_time(node, signal_ns));
         }
-        let starts = matches!(kind, FaultKind::Start | FaultKind::Resume | FaultKind::Restart);
+        let starts = matches!(kind, FaultType::Start | FaultType::Resume | FaultType::Restart);
         let up = match &outcome {
             Ok(_) => starts,
             // A fault that was refused leaves the node as it was, unless its process has ended.

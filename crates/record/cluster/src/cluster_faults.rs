@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::driver_error::{DriverError, Outcomes};
-use crate::fault::{FaultDomain, FaultKind, FaultSpec};
+use crate::fault::{FaultDomain, FaultSpec, FaultType};
 use crate::faults::{self, Victims};
 use crate::node::NodeId;
 use crate::witness::FaultWitness;
@@ -12,12 +12,12 @@ impl Cluster {
     ///
     /// # Errors
     /// The reason why not, as a fragment that fits after "cannot inject …:".
-    pub fn supports(&self, fault: FaultKind) -> Result<(), String> {
+    pub fn supports(&self, fault: FaultType) -> Result<(), String> {
         self.driver().supports(fault)
     }
 
     /// Injects a fault with its default settings; see [`Cluster::apply`].
-    pub async fn inject(&self, fault: FaultKind, nodes: &[NodeId]) -> Outcomes {
+    pub async fn inject(&self, fault: FaultType, nodes: &[NodeId]) -> Outcomes {
         self.apply(&fault.into(), nodes).await
     }
 
@@ -55,7 +55,7 @@ impl Cluster {
     async fn start_stopped(&self, healed: Outcomes) -> Outcomes {
         let nodes = healed.iter().map(|(node, _)| *node);
         let down = Vec::from_iter(nodes.filter(|node| self.driver().exit_of(*node).is_some()));
-        let mut started = self.inject(FaultKind::Start, &down).await;
+        let mut started = self.inject(FaultType::Start, &down).await;
         let mut outcomes = Outcomes::new();
         for (node, outcome) in healed {
             let at = started.iter().position(|(other, _)| *other == node);

@@ -4,7 +4,7 @@ use crate::diagnosis::{LikelyCause, Symptoms};
 use crate::doctor::Finding;
 use crate::driver_error::{DriverError, no_upgrade, unsupported};
 use crate::events::EventBus;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::identity::ProcessIdentity;
 use crate::local::LocalProcesses;
 use crate::node::NodeId;
@@ -67,7 +67,7 @@ pub trait Driver: Send + Sync {
     ///
     /// # Errors
     /// The reason why not, as a fragment that fits after "cannot inject …:".
-    fn supports(&self, fault: FaultKind) -> Result<(), String>;
+    fn supports(&self, fault: FaultType) -> Result<(), String>;
 
     /// Whether another [`Driver::prepare`] chooses other ports, so that a port that was taken in the
     /// meantime is worth another attempt.
@@ -99,7 +99,7 @@ pub trait Driver: Send + Sync {
     ///
     /// # Errors
     /// [`DriverError`], such as [`DriverError::Spawn`] or [`DriverError::AlreadyRunning`].
-    async fn control(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError>;
+    async fn control(&self, fault: FaultType, node: NodeId) -> Result<FaultWitness, DriverError>;
 
     /// Makes the node's next start one of the version to upgrade to, and returns that version.
     ///
@@ -137,7 +137,7 @@ pub trait Driver: Send + Sync {
     ///
     /// # Errors
     /// [`DriverError::Unsupported`] if there are none.
-    async fn cut_off(&self, fault: FaultKind, _node: NodeId) -> Result<FaultWitness, DriverError> {
+    async fn cut_off(&self, fault: FaultType, _node: NodeId) -> Result<FaultWitness, DriverError> {
         Err(unsupported(fault, "its driver cannot cut off a node".to_owned()))
     }
 
@@ -147,7 +147,7 @@ pub trait Driver: Send + Sync {
     /// [`DriverError::Unsupported`] if the driver cannot do that.
     async fn reconnect(
         &self,
-        fault: FaultKind,
+        fault: FaultType,
         _node: NodeId,
     ) -> Result<FaultWitness, DriverError> {
         Err(unsupported(fault, "its driver cannot reconnect a node".to_owned()))

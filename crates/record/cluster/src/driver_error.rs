@@ -1,6 +1,6 @@
 //! The results of a driver's actions.
 
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
 use crate::process::SpawnError;
@@ -33,7 +33,7 @@ pub enum DriverError {
     #[error("cannot inject {fault}: {why}")]
     Unsupported {
         /// The fault.
-        fault: FaultKind,
+        fault: FaultType,
         /// The reason.
         why: String,
     },
@@ -51,7 +51,7 @@ pub enum DriverError {
     Unreachable(String),
 }
 
-pub(crate) fn unsupported(fault: FaultKind, why: String) -> DriverError {
+pub(crate) fn unsupported(fault: FaultType, why: String) -> DriverError {
     DriverError::Unsupported { fault, why }
 }
 

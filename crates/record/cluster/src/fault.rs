@@ -1,7 +1,7 @@
 //! The settings of faults and their observed effects.
 
 use crate::client_id::ClientId;
-pub use perjury_history::{FaultDomain, FaultType as FaultKind};
+pub use perjury_history::{FaultDomain, FaultType};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -9,28 +9,28 @@ use std::fmt;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
 pub struct FaultSettings {
-    /// [`FaultKind::Loss`]: the share of packets that are lost, in percent.
+    /// [`FaultType::Loss`]: the share of packets that are lost, in percent.
     pub loss_percent: u8,
-    /// [`FaultKind::Delay`] and [`FaultKind::Reorder`]: the (longest) delay each way, in
-    /// milliseconds. [`FaultKind::Throttle`]: the throttle time.
+    /// [`FaultType::Delay`] and [`FaultType::Reorder`]: the (longest) delay each way, in
+    /// milliseconds. [`FaultType::Throttle`]: the throttle time.
     pub delay_ms: u64,
-    /// [`FaultKind::Bandwidth`]: kilobits per second.
+    /// [`FaultType::Bandwidth`]: kilobits per second.
     pub bandwidth_kbit: u32,
     /// The faults of one API: the API's name in the Kafka protocol, such as `Produce` or `EndTxn`.
-    /// With [`FaultKind::Delay`] only its frames are delayed.
+    /// With [`FaultType::Delay`] only its frames are delayed.
     pub api: Option<String>,
-    /// [`FaultKind::ErrorResponse`]: the name of the error, such as `NOT_COORDINATOR`; otherwise `pick` chooses one.
+    /// [`FaultType::ErrorResponse`]: the name of the error, such as `NOT_COORDINATOR`; otherwise `pick` chooses one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// The faults of one API: how many frames are hit; all of them when 0.
     pub frames: u32,
-    /// [`FaultKind::LoseTail`]: the largest share of each file that is cut off, in percent. Synced data is never cut.
+    /// [`FaultType::LoseTail`]: the largest share of each file that is cut off, in percent. Synced data is never cut.
     pub tail_percent: u8,
-    /// [`FaultKind::BitFlip`]: how many bits are flipped.
+    /// [`FaultType::BitFlip`]: how many bits are flipped.
     pub flips: u32,
-    /// [`FaultKind::BitFlip`]: the suffix of log file names.
+    /// [`FaultType::BitFlip`]: the suffix of log file names.
     pub log_suffix: String,
-    /// [`FaultKind::ClockSkew`]: by how much the clock jumps, in milliseconds.
+    /// [`FaultType::ClockSkew`]: by how much the clock jumps, in milliseconds.
     pub skew_ms: i64,
     /// Of a whole plan: after each heal the schedule stands still until the cluster has recovered, for at most this many milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,14 +66,14 @@ impl Default for FaultSettings {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultSpec {
     /// The kind of fault.
-    pub kind: FaultKind,
+    pub kind: FaultType,
     /// Its strength.
     #[serde(default)]
     pub settings: FaultSettings,
 }
 
-impl From<FaultKind> for FaultSpec {
-    fn from(kind: FaultKind) -> Self {
+impl From<FaultType> for FaultSpec {
+    fn from(kind: FaultType) -> Self {
         Self { kind, settings: FaultSettings::default() }
     }
 }

@@ -89,7 +89,7 @@ pub use driver::Driver;
 pub use driver_error::{DriverError, Outcomes};
 pub use engine::ContainerChange;
 pub use events::{ClusterNote, EventBus, Observation};
-pub use fault::{FaultDomain, FaultKind, FaultObservation, FaultSettings, FaultSpec};
+pub use fault::{FaultDomain, FaultObservation, FaultSettings, FaultSpec, FaultType};
 pub use formation::{Formation, FormationError};
 pub use guard::GuardCommand;
 pub use identity::ProcessIdentity;

@@ -2,7 +2,7 @@
 
 use crate::broker_override::BrokerOverride;
 use crate::cluster::Cluster;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
 use crate::own_topics::INTERNAL_TOPICS;
@@ -214,7 +214,7 @@ impl Cluster {
             }
             let old = self.driver().process_of(*node);
             let version = self.driver().upgrade(*node).map_err(|error| error.to_string())?;
-            let why = match self.inject(FaultKind::Restart, &[*node]).await.pop() {
+            let why = match self.inject(FaultType::Restart, &[*node]).await.pop() {
                 Some((_, Ok(witness))) if witness.witnessed => {
                     seen.push(format!("node {node} runs {version}: {}", witness.why));
                     continue;

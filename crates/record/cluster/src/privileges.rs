@@ -2,7 +2,7 @@
 
 use crate::driver::Driver;
 use crate::environment::{Disk, library};
-use crate::fault::{FaultDomain, FaultKind};
+use crate::fault::{FaultDomain, FaultType};
 use crate::faults::{Needs, describe};
 use crate::net::{BlockedPath, Member, Namespaces};
 use crate::node::NodeId;
@@ -21,25 +21,25 @@ const TRIAL_MIB: u32 = 16;
 /// not, why, with what to do about it. Namespaces, rules, buckets and disks are tried and removed
 /// again. Blocks for about half a second.
 #[must_use]
-pub fn privileges(nodes: NodeCapabilities) -> Vec<(FaultKind, Result<(), String>)> {
+pub fn privileges(nodes: NodeCapabilities) -> Vec<(FaultType, Result<(), String>)> {
     let machine = Machine::tried(nodes);
-    FaultKind::BREAKING.iter().copied().map(|fault| (fault, machine.allows(fault))).collect()
+    FaultType::BREAKING.iter().copied().map(|fault| (fault, machine.allows(fault))).collect()
 }
 
 /// Whether each fault can be injected with the placement that suits it best. Nodes that bypass the proxy can be
 /// partitioned only by namespaces.
 #[must_use]
-pub fn privileges_anywhere(nodes: NodeCapabilities) -> Vec<(FaultKind, Result<(), String>)> {
+pub fn privileges_anywhere(nodes: NodeCapabilities) -> Vec<(FaultType, Result<(), String>)> {
     let machine = Machine::tried(nodes);
     let judged = |fault| {
         (fault, nodes.allow(fault).and_then(|()| machine.allows_nodes(fault, nodes.peer_links)))
     };
-    let of_store = FaultKind::OF_STORES.iter().filter(|_| nodes.has_store);
-    FaultKind::BREAKING.iter().chain(of_store).copied().map(judged).collect()
+    let of_store = FaultType::OF_STORES.iter().filter(|_| nodes.has_store);
+    FaultType::BREAKING.iter().chain(of_store).copied().map(judged).collect()
 }
 
 /// Whether each fault can be injected into the cluster of this driver, if its nodes are placed for it.
-pub async fn possible_faults(driver: &dyn Driver) -> Vec<(FaultKind, Result<(), String>)> {
+pub async fn possible_faults(driver: &dyn Driver) -> Vec<(FaultType, Result<(), String>)> {
     if let Some(nodes) = driver.local_nodes() {
         // Each is tried out, so this blocks for a moment.
         let tried = tokio::task::spawn_blocking(move || privileges_anywhere(nodes));
@@ -50,19 +50,19 @@ pub async fn possible_faults(driver: &dyn Driver) -> Vec<(FaultKind, Result<(), 
 
 /// The same for nodes that run elsewhere, given what can be done to those.
 pub fn external_faults(
-    supports: impl Fn(FaultKind) -> Result<(), String>,
-) -> Vec<(FaultKind, Result<(), String>)> {
+    supports: impl Fn(FaultType) -> Result<(), String>,
+) -> Vec<(FaultType, Result<(), String>)> {
     let of_nodes = [
-        FaultKind::Kill,
-        FaultKind::Stop,
-        FaultKind::Pause,
-        FaultKind::Restart,
-        FaultKind::Isolate,
+        FaultType::Kill,
+        FaultType::Stop,
+        FaultType::Pause,
+        FaultType::Restart,
+        FaultType::Isolate,
     ];
     let of_nodes = of_nodes.into_iter().map(|fault| (fault, supports(fault)));
     // The proxy needs nothing of the cluster or of this machine.
     let of_proxy =
-        FaultKind::BREAKING.iter().copied().filter(|fault| fault.domain() == FaultDomain::Frames);
+        FaultType::BREAKING.iter().copied().filter(|fault| fault.domain() == FaultDomain::Frames);
     of_nodes.chain(of_proxy.map(|fault| (fault, Ok(())))).collect()
 }
 
@@ -131,7 +131,7 @@ impl Machine {
         Self { network: tried_network(), disk: tried_disk(), clock }
     }
 
-    fn allows(&self, fault: FaultKind) -> Result<(), String> {
+    fn allows(&self, fault: FaultType) -> Result<(), String> {
         match describe(fault).needs {
             Needs::Namespaces => self.network.clone().and_then(|network| network.loss),
             Needs::OwnDisk => self.disk.clone(),
@@ -141,7 +141,7 @@ impl Machine {
         }
     }
 
-    fn allows_nodes(&self, fault: FaultKind, peer_links: bool) -> Result<(), String> {
+    fn allows_nodes(&self, fault: FaultType, peer_links: bool) -> Result<(), String> {
         let namespaces = in_namespaces(&self.network);
         let placement = Placement::for_faults(&[fault], namespaces.is_ok());
         match (placement.supports(fault, peer_links), namespaces) {
@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn every_fault_is_judged_and_a_refusal_says_why() {
         let all = privileges(NodeCapabilities::default());
-        assert_eq!(all.len(), FaultKind::BREAKING.len());
+        assert_eq!(all.len(), FaultType::BREAKING.len());
         for (fault, outcome) in &all {
             let possible = matches!(
                 fault.domain(),
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn nodes_that_reach_each_other_past_the_proxy_are_split_by_namespaces_alone() {
-        use FaultKind::{Delay, DropResponse, Isolate, Kill, OneWayIn, Partition, Ring};
+        use FaultType::{Delay, DropResponse, Isolate, Kill, OneWayIn, Partition, Ring};
         let poor = machine(Err("`nft` is missing: install nftables"));
         for fault in [Partition, Isolate, OneWayIn, Ring] {
             assert_eq!(poor.allows_nodes(fault, true), Ok(()), "{fault}");
@@ -207,7 +207,7 @@ mod tests {
         for fault in [Kill, Delay, DropResponse] {
             assert_eq!(poor.allows_nodes(fault, false), Ok(()), "{fault}");
         }
-        let loss = poor.allows_nodes(FaultKind::Loss, true).unwrap_err();
+        let loss = poor.allows_nodes(FaultType::Loss, true).unwrap_err();
         assert!(loss.contains("install nftables"), "{loss}");
     }
 

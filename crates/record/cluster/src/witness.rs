@@ -5,8 +5,8 @@
 //! recorded too. [`FaultWitness::judge`] decides from the recorded facts alone, so a reader of a history can decide
 //! again.
 
-pub(crate) use crate::fault::FaultKind;
 use crate::fault::FaultObservation;
+pub(crate) use crate::fault::FaultType;
 use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
 use perjury_history::note::Exit;
@@ -65,7 +65,7 @@ pub struct PeerView {
 pub struct FaultWitness {
     /// The requested fault.
     #[serde(deserialize_with = "any_kind")]
-    pub fault: FaultKind,
+    pub fault: FaultType,
     /// On which node.
     pub node: NodeId,
     /// When it was requested.
@@ -103,10 +103,10 @@ pub struct FaultWitness {
 }
 
 /// Reads also the kinds that heal, which no plan can ask for.
-fn any_kind<'de, D: Deserializer<'de>>(deserializer: D) -> Result<FaultKind, D::Error> {
+fn any_kind<'de, D: Deserializer<'de>>(deserializer: D) -> Result<FaultType, D::Error> {
     match String::deserialize(deserializer)?.as_str() {
-        "start" => Ok(FaultKind::Start),
-        "resume" => Ok(FaultKind::Resume),
+        "start" => Ok(FaultType::Start),
+        "resume" => Ok(FaultType::Resume),
         name => name.parse().map_err(D::Error::custom),
     }
 }
@@ -114,7 +114,7 @@ fn any_kind<'de, D: Deserializer<'de>>(deserializer: D) -> Result<FaultKind, D::
 impl FaultWitness {
     /// A witness without observations.
     #[must_use]
-    pub fn new(fault: FaultKind, node: NodeId, asked_ns: u64) -> Self {
+    pub fn new(fault: FaultType, node: NodeId, asked_ns: u64) -> Self {
         Self {
             fault,
             node,
@@ -143,11 +143,11 @@ impl FaultWitness {
             _ if self.was_killed => {
                 Err("the stop became a kill, since the broker did not exit in time".to_owned())
             }
-            FaultKind::Kill | FaultKind::Stop => self.judge_end(),
-            FaultKind::Pause => self.judge_pause(),
-            FaultKind::Resume => self.judge_resume(),
-            FaultKind::Start => self.judge_start(),
-            FaultKind::Restart => self
+            FaultType::Kill | FaultType::Stop => self.judge_end(),
+            FaultType::Pause => self.judge_pause(),
+            FaultType::Resume => self.judge_resume(),
+            FaultType::Start => self.judge_start(),
+            FaultType::Restart => self
                 .judge_end()
                 .and_then(|end| self.judge_start().map(|start| format!("{end}; {start}"))),
             kind if kind.takes_down() => self
@@ -181,14 +181,14 @@ impl FaultWitness {
         let before = self.process_before()?;
         let signal_ns = self.signal_ns.ok_or_else(|| format!("no signal was sent to {before}"))?;
         let gone_ns = self.gone_ns.ok_or_else(|| format!("{before} has not ended"))?;
-        if self.fault == FaultKind::Kill
+        if self.fault == FaultType::Kill
             && let Some(exit) = self.exit
             && exit.signal != Some(9)
         {
             return Err(format!("{before} did not end by SIGKILL: {exit}"));
         }
         // After a restart the port belongs to the new process.
-        let port = match self.port.as_ref().filter(|_| self.fault != FaultKind::Restart) {
+        let port = match self.port.as_ref().filter(|_| self.fault != FaultType::Restart) {
             Some(port) => match port.state {
                 PortState::Refused => format!(", {} refuses connections", port.address),
                 PortState::Accepted => {
@@ -285,13 +285,13 @@ mod tests {
             gone_ns: Some(501_000),
             exit: Some(Exit { code: None, signal: Some(9), at_ns: 400 }),
             port: port(PortState::Refused, None),
-            ..FaultWitness::new(FaultKind::Kill, NodeId(1), 1)
+            ..FaultWitness::new(FaultType::Kill, NodeId(1), 1)
         }
     }
 
     #[test]
     fn a_fault_that_left_no_trace_is_not_witnessed_whatever_it_was() {
-        use FaultKind::{Kill, Pause, Restart, Resume, Start, Stop};
+        use FaultType::{Kill, Pause, Restart, Resume, Start, Stop};
         for fault in [Start, Stop, Kill, Pause, Resume, Restart] {
             assert!(!FaultWitness::new(fault, NodeId(1), 1).judge().witnessed);
             // A no-op: the process is there before and after, in its usual state.
@@ -335,14 +335,14 @@ mod tests {
             after: Some(OLD),
             state_after: Some('T'),
             port: port(PortState::Accepted, Some(false)),
-            ..FaultWitness::new(FaultKind::Pause, NodeId(1), 1)
+            ..FaultWitness::new(FaultType::Pause, NodeId(1), 1)
         };
         assert!(paused.clone().judge().witnessed);
         let answers =
             FaultWitness { port: port(PortState::Accepted, Some(true)), ..paused.clone() };
         assert!(!answers.judge().witnessed);
         let resumed = FaultWitness {
-            fault: FaultKind::Resume,
+            fault: FaultType::Resume,
             state_before: Some('T'),
             state_after: Some('R'),
             ..paused
@@ -353,7 +353,7 @@ mod tests {
     #[test]
     fn a_restart_needs_the_old_process_gone_and_a_new_one() {
         let restarted = FaultWitness {
-            fault: FaultKind::Restart,
+            fault: FaultType::Restart,
             after: Some(NEW),
             state_after: Some('S'),
             port: port(PortState::Accepted, Some(true)),

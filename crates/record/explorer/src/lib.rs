@@ -22,7 +22,7 @@ use perjury_sequences::operations::RestartKind;
 use perjury_sequences::{Generator, NOTE_FUNCTION, Note, Op, Purpose, Rule, Space, Step, Trigger};
 use perjury_worker::nemesis;
 use perjury_worker::observe::CurrentFault;
-use perjury_worker::plan::{FaultKind, PlannedFault, Target};
+use perjury_worker::plan::{FaultType, PlannedFault, Target};
 use perjury_worker::recorder::{Draft, RecorderError};
 use perjury_worker::session::Shared;
 use restarts::Restarts;
@@ -85,9 +85,9 @@ pub async fn explore(
     stop: &CancellationToken,
 ) -> Result<(), RecorderError> {
     let plan = &shared.plan;
-    let may_kill = plan.nemesis.contains(&FaultKind::Kill.into());
-    let may_stop = (may_kill || plan.nemesis.contains(&FaultKind::Stop.into()))
-        && cluster.driver().supports(FaultKind::Stop).is_ok();
+    let may_kill = plan.nemesis.contains(&FaultType::Kill.into());
+    let may_stop = (may_kill || plan.nemesis.contains(&FaultType::Stop.into()))
+        && cluster.driver().supports(FaultType::Stop).is_ok();
     let kinds = Vec::from_iter(
         may_stop
             .then_some(RestartKind::Stop)
@@ -261,7 +261,7 @@ impl Explorer<'_> {
     fn plan_of_restart(&self, kind: RestartKind, fault: u32) -> Shared {
         let (mut plan, f) = (
             self.shared.plan.clone(),
-            if kind == RestartKind::Kill { FaultKind::Kill } else { FaultKind::Stop },
+            if kind == RestartKind::Kill { FaultType::Kill } else { FaultType::Stop },
         );
         plan.schedule = vec![PlannedFault {
             fault,

@@ -1,7 +1,7 @@
 //! What a nemesis can do: a fault, or maintenance.
 
 use perjury_cluster::faults::{Odds, When, describe};
-use perjury_cluster::{ApiKey, FaultKind, Target};
+use perjury_cluster::{ApiKey, FaultType, Target};
 use perjury_history::Maintenance;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -11,7 +11,7 @@ use std::fmt;
 #[serde(into = "&'static str", try_from = "String")]
 pub enum Action {
     /// It breaks something.
-    Fault(FaultKind),
+    Fault(FaultType),
     /// It does what operators do.
     Maintenance(Maintenance),
 }
@@ -28,10 +28,10 @@ impl Action {
 
     /// The fault that the cluster injects for it, if any.
     #[must_use]
-    pub fn injection(self) -> Option<FaultKind> {
+    pub fn injection(self) -> Option<FaultType> {
         match self {
             Action::Fault(kind) => kind.injection(),
-            Action::Maintenance(Maintenance::Upgrade) => Some(FaultKind::Restart),
+            Action::Maintenance(Maintenance::Upgrade) => Some(FaultType::Restart),
             Action::Maintenance(_) => None,
         }
     }
@@ -81,7 +81,7 @@ impl Action {
 
     /// All that a plan can ask for, except the faults that are composed of others.
     pub fn all() -> impl Iterator<Item = Action> {
-        FaultKind::injectable()
+        FaultType::injectable()
             .map(Action::from)
             .chain(Maintenance::ALL.iter().copied().map(Action::from))
     }
@@ -101,8 +101,8 @@ impl Action {
     }
 }
 
-impl From<FaultKind> for Action {
-    fn from(kind: FaultKind) -> Self {
+impl From<FaultType> for Action {
+    fn from(kind: FaultType) -> Self {
         Action::Fault(kind)
     }
 }
@@ -113,8 +113,8 @@ impl From<Maintenance> for Action {
     }
 }
 
-impl PartialEq<FaultKind> for Action {
-    fn eq(&self, kind: &FaultKind) -> bool {
+impl PartialEq<FaultType> for Action {
+    fn eq(&self, kind: &FaultType) -> bool {
         *self == Action::Fault(*kind)
     }
 }

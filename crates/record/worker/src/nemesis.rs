@@ -4,7 +4,7 @@
 //! So a history shows a fault's band even if everything dies in between.
 
 use crate::observe::CurrentFault;
-use crate::plan::{Action, FaultKind, PlannedFault, Target};
+use crate::plan::{Action, FaultType, PlannedFault, Target};
 use crate::recorder::{Draft, RecorderError};
 use crate::roles::resolve;
 use crate::session::Shared;
@@ -103,7 +103,7 @@ struct Nemesis<'a> {
     current: &'a CurrentFault,
     stop: &'a CancellationToken,
     /// Which nodes are hit at present: the fault's number, what is done, the node.
-    holds: &'a Mutex<Vec<(u32, FaultKind, NodeId)>>,
+    holds: &'a Mutex<Vec<(u32, FaultType, NodeId)>>,
     /// Whether the times follow from the interval between faults. Those of a written schedule are times of the run.
     is_drawn: bool,
 }
@@ -126,7 +126,7 @@ impl Nemesis<'_> {
             self.recovery_limit().is_none() || !fault.f.injection().is_some_and(is_of_api);
         let mut last_end = None;
         for (other, stages) in before.filter(|_| !self.outlasts_clients(fault)) {
-            if needs_all_nodes || other.f != FaultKind::Kill {
+            if needs_all_nodes || other.f != FaultType::Kill {
                 stages.healed.cancelled().await;
             } else {
                 stages.healing.cancelled().await;
@@ -186,7 +186,7 @@ impl Nemesis<'_> {
 
     /// Whether these are requests that arrive after the last operation of the clients.
     fn outlasts_clients(&self, fault: &PlannedFault) -> bool {
-        fault.f == FaultKind::LateRequest && fault.end_ms() >= self.shared.plan.time_limit_ms
+        fault.f == FaultType::LateRequest && fault.end_ms() >= self.shared.plan.time_limit_ms
     }
 
     /// A schedule that waits for recovery ends once such requests are held: a broker that lost its role meanwhile would refuse them.
@@ -390,7 +390,7 @@ impl Nemesis<'_> {
         let (spec, asked) = match (spec, nodes) {
             (Ok(Some(spec)), Ok(nodes)) if !shared.plan.disarmed => (spec, nodes),
             (spec, nodes) => {
-                let does_something = fault.f != FaultKind::Noop && !shared.plan.disarmed;
+                let does_something = fault.f != FaultType::Noop && !shared.plan.disarmed;
                 let why = match (spec, nodes) {
                     (Err(why), _) => why,
                     (_, Err(why)) if does_something => why,
@@ -405,14 +405,14 @@ impl Nemesis<'_> {
                 return Ok(empty);
             }
         };
-        let outcome = if fault.f == FaultKind::RollingRestart {
+        let outcome = if fault.f == FaultType::RollingRestart {
             let mut outcome = Outcomes::new();
             for node in asked {
                 outcome.extend(cluster.apply(spec, &[*node]).await);
             }
             outcome
         } else {
-            self.making_way(spec.kind == FaultKind::Restart, cluster.apply(spec, asked)).await
+            self.making_way(spec.kind == FaultType::Restart, cluster.apply(spec, asked)).await
         };
         for (node, done) in &outcome {
             if let Ok(witness @ FaultWitness { was_killed: true, .. }) = done {
@@ -453,7 +453,7 @@ impl Nemesis<'_> {
             Outcomes::new()
         } else {
             self.making_way(
-                spec.kind.takes_down() && spec.kind != FaultKind::Pause,
+                spec.kind.takes_down() && spec.kind != FaultType::Pause,
                 self.cluster.heal(&spec, &free),
             )
             .await
@@ -468,7 +468,7 @@ impl Nemesis<'_> {
 
     /// The nodes among `hit` that no other fault holds in the same state: those are healed now, the others with the last
     /// fault that holds them.
-    fn let_go(&self, number: u32, kind: FaultKind, hit: &[NodeId]) -> Vec<NodeId> {
+    fn let_go(&self, number: u32, kind: FaultType, hit: &[NodeId]) -> Vec<NodeId> {
         let mut holds = self.holds.lock();
         holds.retain(|(fault, ..)| *fault != number);
         let shared =
@@ -478,7 +478,7 @@ impl Nemesis<'_> {
 }
 
 /// Whether it hits the frames of one API, which only some of its nodes may get.
-pub(crate) fn is_of_api(kind: FaultKind) -> bool {
+pub(crate) fn is_of_api(kind: FaultType) -> bool {
     kind.domain() == FaultDomain::Frames && describe(kind).overlaps_itself
 }
 

@@ -9,7 +9,7 @@ pub use crate::workloads::Workload;
 use perjury_cluster::FaultSettings;
 pub use perjury_cluster::faults::{Odds, When};
 use perjury_cluster::probe::NewTopic;
-pub use perjury_cluster::{ApiKey, FaultKind, Target, Trigger};
+pub use perjury_cluster::{ApiKey, FaultType, Target, Trigger};
 use perjury_history::{Acks, Configuration, IsolationLevel};
 use perjury_secrets::Private;
 use rand::RngExt;
@@ -419,7 +419,7 @@ pub(crate) mod tests {
             transaction_timeout_ms: transaction_timeout_ms(),
             topic: TopicSettings::default(),
             client: ClientSettings::default(),
-            nemesis: vec![FaultKind::Kill.into(), FaultKind::Pause.into()],
+            nemesis: vec![FaultType::Kill.into(), FaultType::Pause.into()],
             targets: vec![Target::Leader, Target::Follower, Target::All],
             nemesis_interval_ms: 3_000,
             fault_duration_ms: 2_000,
@@ -441,8 +441,8 @@ pub(crate) mod tests {
             assert!(plan.schedule.iter().all(|f| f.at_ms + f.duration_ms <= plan.time_limit_ms));
             assert!(plan.schedule.windows(2).all(|w| w[0].at_ms + w[0].duration_ms < w[1].at_ms));
             assert!(
-                plan.schedule.iter().any(|f| f.f == FaultKind::Kill)
-                    && plan.schedule.iter().any(|f| f.f == FaultKind::Pause)
+                plan.schedule.iter().any(|f| f.f == FaultType::Kill)
+                    && plan.schedule.iter().any(|f| f.f == FaultType::Pause)
             );
         }
     }

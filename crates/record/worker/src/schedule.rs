@@ -5,7 +5,7 @@
 
 use crate::action::Action;
 use crate::plan::{WorkerPlan, Workload};
-use perjury_cluster::{FaultKind, FaultSettings, FaultSpec, Target, Trigger};
+use perjury_cluster::{FaultSettings, FaultSpec, FaultType, Target, Trigger};
 use perjury_history::Maintenance;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -341,7 +341,7 @@ impl WorkerPlan {
 
     /// The distinct faults that the cluster must support for the requested and scheduled faults.
     #[must_use]
-    pub fn fault_kinds(&self) -> Vec<FaultKind> {
+    pub fn fault_kinds(&self) -> Vec<FaultType> {
         let scheduled = self.schedule.iter().map(|fault| fault.f);
         let all = self.nemesis.iter().copied().chain(scheduled);
         let kinds: BTreeSet<_> = all.filter_map(Action::injection).collect();
@@ -365,14 +365,14 @@ mod tests {
         let read = |text: &str| text.parse::<PlannedFault>().unwrap();
         let pause = read("pause followers at 5s for 1500ms");
         assert_eq!((pause.at_ms, pause.end_ms()), (5_000, 6_500));
-        assert_eq!((pause.f, pause.target), (FaultKind::Pause.into(), Target::Followers));
+        assert_eq!((pause.f, pause.target), (FaultType::Pause.into(), Target::Followers));
         let kill = read("kill at 7 for 2m");
         assert_eq!((kill.target, kill.partition, kill.duration_ms), (Target::Leader, 0, 120_000));
         let tail = read("power-loss node:2 of 3 at 1s for 1s with tail-percent=70,log-suffix=.wal");
         assert_eq!((tail.target, tail.partition), (Target::Node(NodeId(2)), 3));
         let spec = tail.spec(&FaultSettings { flips: 9, ..FaultSettings::default() });
         let spec = spec.unwrap().unwrap();
-        assert_eq!((spec.kind, spec.settings.tail_percent), (FaultKind::LoseTail, 70));
+        assert_eq!((spec.kind, spec.settings.tail_percent), (FaultType::LoseTail, 70));
         assert_eq!((spec.settings.flips, spec.settings.log_suffix.as_str()), (9, ".wal"));
         let aimed = read("kill on end-txn for 2s");
         assert_eq!(

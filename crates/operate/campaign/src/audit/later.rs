@@ -5,7 +5,7 @@ use super::written::WRITTEN;
 use super::{Audit, Turn, rounds};
 use perjury_history::Maintenance;
 use perjury_run::{ClusterPlan, Promise, REMOTE_STORAGE};
-use perjury_worker::plan::{Action, FaultKind, When, Workload};
+use perjury_worker::plan::{Action, FaultType, When, Workload};
 
 /// With less time left, no cluster is formed just for the settings of later rounds.
 const WORTH_A_CLUSTER_MS: u64 = 300_000;
@@ -69,7 +69,7 @@ impl Audit {
             cluster.has_storage_for(*action)
                 && cluster.upgrade_to.is_none()
                 && (self.is_in_later_rounds() || is_asked(*action))
-                && !(*action == FaultKind::LoseIndexes && self.has_failed_to_rebuild(cluster))
+                && !(*action == FaultType::LoseIndexes && self.has_failed_to_rebuild(cluster))
         })
     }
 
@@ -81,7 +81,7 @@ impl Audit {
         };
         self.outcomes().any(|(turn, outcome)| {
             outcome.broken.contains_key(&Promise::StableBrokers)
-                && outcome.faults.iter().any(|kind| kind == FaultKind::LoseIndexes.as_str())
+                && outcome.faults.iter().any(|kind| kind == FaultType::LoseIndexes.as_str())
                 && had_remote_storage(turn) == cluster.is_tiered()
         })
     }

@@ -37,7 +37,7 @@ use outcome::Outcome;
 use perjury_report::catalogue::brief::brief;
 use perjury_run::{Promise, ResolveContext, RunPlan, Settings, Span, Survey};
 use perjury_store::RunDir;
-use perjury_worker::plan::{Action, ClientSettings, FaultKind, Workload};
+use perjury_worker::plan::{Action, ClientSettings, FaultType, Workload};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -214,7 +214,7 @@ impl AuditPlan {
                 "until: there is no cause {cause:?}; a report names that of each finding"
             ));
         }
-        if faults.contains(&FaultKind::LoseTail.into())
+        if faults.contains(&FaultType::LoseTail.into())
             && !bases.iter().any(threats::tolerates_power_loss)
         {
             return Err("lose-tail destroys data, so an audit uses it only where other replicas promise to keep that: with --cluster kafka, acks=all and min.insync.replicas of 2 or more. To test whether brokers call fsync, use `perjury run --faults lose-tail --target all`".into());

@@ -8,7 +8,7 @@ use super::threats::{Threat, tolerates_power_loss};
 use super::{Audit, Turn};
 use perjury_history::FaultDomain;
 use perjury_run::{ClusterPlan, InRound, Placement, Promise, RunPlan, Scenario};
-use perjury_worker::plan::{Action, FaultKind, Workload};
+use perjury_worker::plan::{Action, FaultType, Workload};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeSet;
@@ -285,7 +285,7 @@ fn has_coordinator(workload: Workload) -> bool {
 
 fn may_lose_power(audit: &Audit, plan: &RunPlan) -> bool {
     tolerates_power_loss(plan)
-        && audit.faults.as_ref().is_none_or(|only| only.contains(&FaultKind::LoseTail.into()))
+        && audit.faults.as_ref().is_none_or(|only| only.contains(&FaultType::LoseTail.into()))
 }
 
 /// The workloads of the next round: those that are owed a turn, then those that are furthest behind their share.
@@ -345,7 +345,7 @@ fn swarm<'a>(
     loses_power: bool,
     rng: &mut impl RngExt,
 ) -> Swarm<'a> {
-    use FaultKind::{Kill, LoseTail, Pause};
+    use FaultType::{Kill, LoseTail, Pause};
     // These need nothing that a survey has to find out.
     let of_requests = Action::all().filter(|action| action.is_aimed_at_requests());
     let before_survey = [Kill, Pause, LoseTail].map(Action::from).into_iter().chain(of_requests);

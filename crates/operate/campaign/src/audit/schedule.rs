@@ -9,7 +9,7 @@ use super::written::{WRITTEN, Written};
 use perjury_history::Maintenance;
 use perjury_run::RunPlan;
 use perjury_worker::plan::{
-    Action, ClientSettings, FaultKind, PlannedFault, Target, When, Workload,
+    Action, ClientSettings, FaultType, PlannedFault, Target, When, Workload,
 };
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -176,7 +176,7 @@ impl Strikes {
                 .iter()
                 .any(|one| matches!(one, Threat::Crash | Threat::Outage))
         };
-        let kill = Strike::plain(FaultKind::Kill, Target::Leader);
+        let kill = Strike::plain(FaultType::Kill, Target::Leader);
         if let Some(at) = self.parts.iter().position(needs)
             && swarm.allows(kill)
             && !self.of_brokers.iter().take(self.lasting + 2).any(|(_, one)| one.kills())
@@ -358,7 +358,7 @@ impl Layout {
             schedule.push(fault);
         }
         // A run is inconclusive if it lacks a kind of fault that it asks for, and only the first is sure to get its turn.
-        let is_sure = |one: &&PlannedFault| one.on.is_none() || one.f == FaultKind::Kill;
+        let is_sure = |one: &&PlannedFault| one.on.is_none() || one.f == FaultType::Kill;
         let sure = schedule.iter().find(is_sure).map(|one| one.f);
         plan.worker.fault_settings.recover_ms.get_or_insert(2 * (self.pace.fault + self.pace.rest));
         plan.follow(schedule);

@@ -98,7 +98,7 @@ impl Search {
             && audit.bases.iter().all(|base| base.cluster.upgrade_to.is_none());
         let later = super::later::faults().filter(|_| is_kafka);
         let faults = survey.possible.iter().copied().chain(later).filter(|one| {
-            audit.draws(*one) && (loses_power || *one != perjury_worker::plan::FaultKind::LoseTail)
+            audit.draws(*one) && (loses_power || *one != perjury_worker::plan::FaultType::LoseTail)
         });
         let written = WRITTEN
             .iter()

@@ -3,7 +3,7 @@
 use super::rounds::Round;
 use super::{Audit, Turn};
 use perjury_run::{Clients, ResolveContext, RunPlan, Settings, Span};
-use perjury_worker::plan::{Action, FaultKind, Workload};
+use perjury_worker::plan::{Action, FaultType, Workload};
 
 /// It explores for one part in this many of the audit's time. Shrinking may take as long again, which comes to a fifth.
 const ONE_IN: u64 = 10;
@@ -25,7 +25,7 @@ impl Audit {
             return;
         };
         let is_restart =
-            |action: &&Action| **action == FaultKind::Kill || **action == FaultKind::Stop;
+            |action: &&Action| **action == FaultType::Kill || **action == FaultType::Stop;
         let restarts =
             |all: &Vec<Action>| all.iter().filter(is_restart).map(ToString::to_string).collect();
         let keeps_size =

@@ -1,7 +1,7 @@
 //! A strike: a state that the cluster is put into, an event, and the fault that fires on it.
 
 use perjury_history::Maintenance;
-use perjury_worker::plan::{Action, ApiKey, FaultKind, PlannedFault, Target, Trigger, When};
+use perjury_worker::plan::{Action, ApiKey, FaultType, PlannedFault, Target, Trigger, When};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -42,12 +42,12 @@ impl State {
     pub(super) fn cause(self) -> Option<(Action, Target)> {
         Some(match self {
             State::Healthy | State::Ending => return None,
-            State::LeaderDown => (FaultKind::Kill.into(), Target::Leader),
-            State::FollowerDown => (FaultKind::Kill.into(), Target::Follower),
-            State::CoordinatorDown => (FaultKind::Kill.into(), Target::Coordinator),
-            State::LeaderRestarting => (FaultKind::Kill.into(), Target::Involved),
+            State::LeaderDown => (FaultType::Kill.into(), Target::Leader),
+            State::FollowerDown => (FaultType::Kill.into(), Target::Follower),
+            State::CoordinatorDown => (FaultType::Kill.into(), Target::Coordinator),
+            State::LeaderRestarting => (FaultType::Kill.into(), Target::Involved),
             State::FollowersPaused | State::FollowersOut => {
-                (FaultKind::Pause.into(), Target::Followers)
+                (FaultType::Pause.into(), Target::Followers)
             }
             State::Reassigning => (Maintenance::Reassign.into(), Target::Follower),
         })
@@ -102,7 +102,7 @@ pub(super) struct Pace {
 
 impl Strike {
     /// A fault by the clock on a healthy cluster.
-    pub(super) fn plain(kind: FaultKind, target: Target) -> Strike {
+    pub(super) fn plain(kind: FaultType, target: Target) -> Strike {
         Strike {
             state: State::Healthy,
             event: None,
@@ -115,7 +115,7 @@ impl Strike {
     }
 
     /// A short fault of one API's frames.
-    pub(super) fn of_requests(kind: FaultKind, api: ApiKey) -> Strike {
+    pub(super) fn of_requests(kind: FaultType, api: ApiKey) -> Strike {
         Strike { api: Some(api), brief: true, ..Strike::plain(kind, Target::All) }
     }
 
@@ -125,17 +125,17 @@ impl Strike {
     }
 
     pub(super) fn kills(self) -> bool {
-        self.actions().any(|action| action == FaultKind::Kill)
+        self.actions().any(|action| action == FaultType::Kill)
     }
 
     /// Whether a broker has to start again after it.
     pub(super) fn restarts(self) -> bool {
         self.kills()
-            || self.action.injection().is_some_and(|kind| FaultKind::OF_KAFKA.contains(&kind))
+            || self.action.injection().is_some_and(|kind| FaultType::OF_KAFKA.contains(&kind))
     }
 
     pub(super) fn kills_all(self) -> bool {
-        self.action == FaultKind::Kill && self.target == Target::All
+        self.action == FaultType::Kill && self.target == Target::All
     }
 
     /// Whether it aims a kill at the coordinator of the workload's group.
@@ -145,7 +145,7 @@ impl Strike {
             Target::Involved => matches!(self.event, Some(Trigger::Commit | Trigger::Rebalance)),
             _ => false,
         };
-        self.state == State::CoordinatorDown || (self.action == FaultKind::Kill && is_hit)
+        self.state == State::CoordinatorDown || (self.action == FaultType::Kill && is_hit)
     }
 
     /// Whether state, event and fault are the same, whichever nodes are hit.
@@ -156,7 +156,7 @@ impl Strike {
     fn lasts(self, pace: Pace) -> u64 {
         match self.action {
             _ if self.state == State::Ending => ENDING_MS,
-            Action::Fault(FaultKind::LateRequest) => LATE_MS,
+            Action::Fault(FaultType::LateRequest) => LATE_MS,
             _ if self.long => pace.fault + pace.longer,
             _ if self.brief => pace.fault / 20,
             _ if self.target == Target::Followers => pace.fault / 4,
@@ -192,7 +192,7 @@ impl Strike {
     /// About how long it takes until the cluster has recovered.
     pub(super) fn cost(self, pace: Pace) -> u64 {
         let restarts =
-            self.restarts() || self.action == FaultKind::LoseTail || self.state.cause().is_some();
+            self.restarts() || self.action == FaultType::LoseTail || self.state.cause().is_some();
         let rest = match (restarts, self.brief) {
             (true, _) => pace.rest,
             (false, true) => 0,
@@ -229,7 +229,7 @@ impl Strike {
             self.lasts(pace),
         );
         second.with.extend(self.api.map(|api| ("api".into(), format!("{api:?}").into())));
-        if self.action == FaultKind::LateRequest {
+        if self.action == FaultType::LateRequest {
             let is_all = self.state == State::Ending && !self.brief;
             second.with.insert("frames".into(), if is_all { 0 } else { LATE_REQUESTS }.into());
         }
@@ -238,7 +238,7 @@ impl Strike {
             second.with.insert("frames".into(), (1 + (pick >> 30)).into());
         }
         // While the others are in sync, a broker may as well lose all that it has.
-        if self.action == FaultKind::LoseTail && self.state == State::Healthy {
+        if self.action == FaultType::LoseTail && self.state == State::Healthy {
             second.with.insert("tail-percent".into(), 100.into());
         }
         first.into_iter().chain([second]).collect()

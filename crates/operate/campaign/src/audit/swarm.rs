@@ -4,7 +4,7 @@
 use super::Audit;
 use super::strike::{State, Strike};
 use super::written::provokes_found;
-use perjury_worker::plan::{Action, ApiKey, FaultKind, Target, Trigger, When, Workload};
+use perjury_worker::plan::{Action, ApiKey, FaultType, Target, Trigger, When, Workload};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
@@ -81,7 +81,7 @@ impl Swarm<'_> {
                 action.injection()?,
                 *[workload.describe().audit.requests, more].concat().choose(rng)?,
             );
-            let is_held = matches!(kind, FaultKind::HoldRequest | FaultKind::HoldResponse);
+            let is_held = matches!(kind, FaultType::HoldRequest | FaultType::HoldResponse);
             let brief = !is_held || rng.random_ratio(2, 3);
             (action.may_aim_at(api) && self.audit.library_sends(workload, api))
                 .then(|| Strike { brief, ..Strike::of_requests(kind, api) })
@@ -91,7 +91,7 @@ impl Swarm<'_> {
     /// Requests of a transaction that arrive after its producer's last one, when no further marker can end them.
     pub(super) fn of_ending(&self, workload: Workload, rng: &mut impl RngExt) -> Option<Strike> {
         let is_on = workload == Workload::Txn
-            && self.on.contains(&FaultKind::LateRequest.into())
+            && self.on.contains(&FaultType::LateRequest.into())
             && self.audit.library_sends(workload, ApiKey::Produce);
         let api = *[ApiKey::Produce, ApiKey::TxnOffsetCommit].choose(rng).filter(|_| is_on)?;
         // One that is not brief holds their retries too.
@@ -99,7 +99,7 @@ impl Swarm<'_> {
         let strike = Strike {
             state: State::Ending,
             brief,
-            ..Strike::of_requests(FaultKind::LateRequest, api)
+            ..Strike::of_requests(FaultType::LateRequest, api)
         };
         (!provokes_found(self.audit, strike)).then_some(strike)
     }
@@ -110,13 +110,13 @@ impl Swarm<'_> {
         self.drawn(rng, |rng| {
             let action = self.action(false, rng)?;
             // Beside another fault, a power loss could take the only copy of a record.
-            if action == FaultKind::LoseTail {
+            if action == FaultType::LoseTail {
                 let is_last = !self.has_controllers && rng.random();
                 let state = if is_last { State::FollowersOut } else { State::Healthy };
                 return Some(Strike {
                     state,
                     brief: is_last,
-                    ..Strike::plain(FaultKind::LoseTail, Target::Leader)
+                    ..Strike::plain(FaultType::LoseTail, Target::Leader)
                 });
             }
             // Half of the faults meet a healthy cluster.
@@ -125,7 +125,7 @@ impl Swarm<'_> {
                 |(state, _): &(State, _)| u32::from((*state == State::Healthy) == is_healthy);
             let (state, event) = *moments.choose_weighted(rng, weight).ok()?;
             let target = action.aimed_at(*self.targets(action, state, event).choose(rng)?);
-            let is_signal = action == FaultKind::Kill || action == FaultKind::Pause;
+            let is_signal = action == FaultType::Kill || action == FaultType::Pause;
             let brief = is_signal && rng.random_ratio(1, 4);
             let may_last = is_signal && !brief && state == State::Healthy && target != Target::All;
             let long = may_last
@@ -148,8 +148,8 @@ impl Swarm<'_> {
             (_, None) => vec![Leader, Leader, Follower, All, Random, Controller, Controller],
         };
         all.retain(|target| match target {
-            All if action.injection().is_some_and(FaultKind::is_of_store) => true,
-            All | Target::Followers => action == FaultKind::Kill || action == FaultKind::Pause,
+            All if action.injection().is_some_and(FaultType::is_of_store) => true,
+            All | Target::Followers => action == FaultType::Kill || action == FaultType::Pause,
             Follower => self.has_followers,
             Controller => self.has_controllers && self.has_followers,
             _ => true,

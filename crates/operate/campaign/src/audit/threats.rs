@@ -5,7 +5,7 @@ use super::outcome::Outcome;
 use super::strike::{State, Strike};
 use perjury_history::Acks;
 use perjury_run::{Promise, RunPlan};
-use perjury_worker::plan::{ApiKey, FaultKind, Target, Trigger, Workload};
+use perjury_worker::plan::{ApiKey, FaultType, Target, Trigger, Workload};
 
 /// Whether a broker of this cluster has unflushed records to lose, and the others promise to make up for that.
 pub(super) fn tolerates_power_loss(plan: &RunPlan) -> bool {
@@ -21,7 +21,7 @@ pub(super) fn tolerates_power_loss(plan: &RunPlan) -> bool {
 
 /// Whether this audit can pause a leader until another one takes over. Those of releases up to 0.4.0 did not set out to.
 fn can_depose(audit: &Audit) -> bool {
-    let pause = FaultKind::Pause.into();
+    let pause = FaultType::Pause.into();
     audit.shows_recovery
         && audit.bases.iter().all(|base| base.worker.topic.replication_factor > 1)
         && audit.faults.as_ref().is_none_or(|only| only.contains(&pause))
@@ -34,7 +34,7 @@ fn can_depose(audit: &Audit) -> bool {
 /// Whether brokers claim to flush before they acknowledge. As long as one replica survives, nothing shows whether they do.
 fn claims_to_flush(audit: &Audit) -> bool {
     audit.shows_recovery
-        && audit.wants(FaultKind::Kill.into())
+        && audit.wants(FaultType::Kill.into())
         && audit.bases.iter().all(|base| base.cluster.capabilities().fsync_before_ack == Some(true))
 }
 
@@ -42,16 +42,16 @@ fn claims_to_flush(audit: &Audit) -> bool {
 fn can_keep_dead(audit: &Audit) -> bool {
     audit.workload_of_lasting_crash().is_some()
         && audit.tests_failovers
-        && audit.wants(FaultKind::Kill.into())
+        && audit.wants(FaultType::Kill.into())
         && audit.bases.iter().all(|base| base.worker.topic.replication_factor > 1)
         && audit.survey.as_ref().is_some_and(|survey| {
-            survey.nodes > 1 && survey.possible.contains(&FaultKind::Kill.into())
+            survey.nodes > 1 && survey.possible.contains(&FaultType::Kill.into())
         })
 }
 
 /// Whether this audit is of a library, and may slow down the network.
 fn can_slow_down(audit: &Audit) -> bool {
-    let delay = FaultKind::Delay.into();
+    let delay = FaultType::Delay.into();
     audit.is_of_library()
         && audit.tests_failovers
         && audit.bases.iter().any(|base| base.worker.workload == Workload::Group)
@@ -62,7 +62,7 @@ fn can_slow_down(audit: &Audit) -> bool {
 }
 
 fn can_cut_off_store(audit: &Audit) -> bool {
-    audit.wants(FaultKind::StoreOutage.into()) && audit.starts_kafka()
+    audit.wants(FaultType::StoreOutage.into()) && audit.starts_kafka()
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -196,49 +196,49 @@ impl Threat {
     pub(super) fn strike(self) -> Option<Strike> {
         Some(match self {
             Threat::Crash | Threat::Outage | Threat::Cleaning | Threat::RemoteRead => return None,
-            Threat::StoreOutage => Strike::plain(FaultKind::StoreOutage, Target::Leader),
+            Threat::StoreOutage => Strike::plain(FaultType::StoreOutage, Target::Leader),
             Threat::CrashBeforeAnswer => Strike {
                 event: Some(Trigger::LostAck),
-                ..Strike::plain(FaultKind::Kill, Target::Involved)
+                ..Strike::plain(FaultType::Kill, Target::Involved)
             },
             Threat::CrashOfAll => {
-                Strike { brief: true, ..Strike::plain(FaultKind::Kill, Target::All) }
+                Strike { brief: true, ..Strike::plain(FaultType::Kill, Target::All) }
             }
-            Threat::CoordinatorCrash => Strike::plain(FaultKind::Kill, Target::Coordinator),
+            Threat::CoordinatorCrash => Strike::plain(FaultType::Kill, Target::Coordinator),
             Threat::LastingCrash(target) => {
-                Strike { long: true, ..Strike::plain(FaultKind::Kill, target) }
+                Strike { long: true, ..Strike::plain(FaultType::Kill, target) }
             }
             Threat::SlowNetwork => {
-                Strike { long: true, ..Strike::plain(FaultKind::Delay, Target::All) }
+                Strike { long: true, ..Strike::plain(FaultType::Delay, Target::All) }
             }
-            Threat::PausedLeader => Strike::plain(FaultKind::Pause, Target::Leader),
+            Threat::PausedLeader => Strike::plain(FaultType::Pause, Target::Leader),
             Threat::PowerLoss => Strike {
                 state: State::FollowersOut,
                 brief: true,
-                ..Strike::plain(FaultKind::LoseTail, Target::Leader)
+                ..Strike::plain(FaultType::LoseTail, Target::Leader)
             },
-            Threat::LostAnswer(api) => Strike::of_requests(FaultKind::DropResponse, api),
-            Threat::Late(api) => Strike::of_requests(FaultKind::LateRequest, api),
+            Threat::LostAnswer(api) => Strike::of_requests(FaultType::DropResponse, api),
+            Threat::Late(api) => Strike::of_requests(FaultType::LateRequest, api),
         })
     }
 
     /// Whether a run witnessed it.
     pub(super) fn came_in(self, outcome: &Outcome) -> bool {
-        let hit = |kind: FaultKind, api| {
+        let hit = |kind: FaultType, api| {
             outcome.struck.iter().any(|one| one.action == kind && one.api == Some(api))
         };
         match self {
-            Threat::Crash => outcome.faults.iter().any(|kind| kind == FaultKind::Kill.as_str()),
+            Threat::Crash => outcome.faults.iter().any(|kind| kind == FaultType::Kill.as_str()),
             Threat::CrashBeforeAnswer => outcome
                 .struck
                 .iter()
-                .any(|one| one.action == FaultKind::Kill && one.event == Some(Trigger::LostAck)),
+                .any(|one| one.action == FaultType::Kill && one.event == Some(Trigger::LostAck)),
             Threat::CrashOfAll => outcome.struck.iter().any(|one| one.kills_all()),
             Threat::CoordinatorCrash => outcome.struck.iter().any(|one| one.kills_coordinator()),
             Threat::Outage => {
                 let mut long = outcome.struck.iter().filter(|one| !one.brief);
                 Threat::Crash.came_in(outcome)
-                    || long.any(|one| one.action.injection().is_some_and(FaultKind::takes_down))
+                    || long.any(|one| one.action.injection().is_some_and(FaultType::takes_down))
             }
             Threat::PowerLoss => outcome.struck.iter().any(|one| one.state == State::FollowersOut),
             Threat::PausedLeader | Threat::LastingCrash(_) | Threat::SlowNetwork => {
@@ -246,11 +246,11 @@ impl Threat {
             }
             Threat::RemoteRead => outcome.remote_reads > 0,
             Threat::StoreOutage => {
-                outcome.faults.iter().any(|kind| kind == FaultKind::StoreOutage.as_str())
+                outcome.faults.iter().any(|kind| kind == FaultType::StoreOutage.as_str())
             }
             Threat::Cleaning => outcome.removed > 0,
-            Threat::LostAnswer(api) => hit(FaultKind::DropResponse, api),
-            Threat::Late(api) => hit(FaultKind::LateRequest, api),
+            Threat::LostAnswer(api) => hit(FaultType::DropResponse, api),
+            Threat::Late(api) => hit(FaultType::LateRequest, api),
         }
     }
 }

@@ -4,7 +4,7 @@
 //! the bug within a few seconds.
 
 use perjury_testbed::Bug;
-use perjury_worker::plan::{FaultKind, PlannedFault, Target};
+use perjury_worker::plan::{FaultType, PlannedFault, Target};
 use std::collections::BTreeMap;
 
 /// The settings of a cell's runs. Times are milliseconds of the main phase.
@@ -214,7 +214,7 @@ impl Cell {
             };
             return (0..).zip(aimed_faults(bug)).map(fault).collect();
         }
-        let (f, target): (FaultKind, Target) = (self.fault.parse()?, self.target.parse()?);
+        let (f, target): (FaultType, Target) = (self.fault.parse()?, self.target.parse()?);
         let partition = i32::try_from(moved % partitions).unwrap_or(0);
         let pick = u32::try_from(moved & 0xffff).unwrap_or(0);
         let fault = |(n, (at, duration)): (u32, &(u64, u64))| PlannedFault {

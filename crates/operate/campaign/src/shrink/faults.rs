@@ -4,7 +4,7 @@ use perjury_checker::Report;
 use perjury_report::finding::{Finding, Link, Step};
 use perjury_report::harm;
 use perjury_run::{InRound, Placement, RunPlan};
-use perjury_worker::plan::{FaultKind, PlannedFault, WorkerPlan};
+use perjury_worker::plan::{FaultType, PlannedFault, WorkerPlan};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -43,7 +43,7 @@ impl Schedule {
         let (mut end, mut saved, mut waits) = (0, 0, 0);
         let is_open_ended = faults
             .iter()
-            .any(|one| one.f == FaultKind::LateRequest && one.end_ms() >= plan.time_limit_ms);
+            .any(|one| one.f == FaultType::LateRequest && one.end_ms() >= plan.time_limit_ms);
         for one in &mut faults {
             // A fault may wait for its event, and for the cluster's recovery from the one before.
             waits += one.on.map_or(0, |_| CALM_MS);
@@ -105,7 +105,7 @@ impl Schedule {
 pub(super) fn in_proof(report: &Report, finding: &Finding) -> BTreeSet<u64> {
     let all = &report.availability.faults;
     let holds_requests =
-        |kind: &str| matches!(kind.parse(), Ok(FaultKind::LateRequest | FaultKind::HoldRequest));
+        |kind: &str| matches!(kind.parse(), Ok(FaultType::LateRequest | FaultType::HoldRequest));
     let meant = |link: &Link| {
         // The link of a late request has the time of its arrival.
         all.iter()

@@ -2,7 +2,7 @@
 
 use super::*;
 use perjury_run::{Clusters, command_line};
-use perjury_worker::plan::FaultKind;
+use perjury_worker::plan::FaultType;
 use rand::{RngExt, SeedableRng};
 
 fn recorded() -> (RunPlan, Report) {
@@ -35,7 +35,7 @@ fn late_ends(plan: &RunPlan) -> usize {
     plan.worker
         .schedule
         .iter()
-        .filter(|one| one.f == FaultKind::LateRequest && one.with["api"] == "EndTxn")
+        .filter(|one| one.f == FaultType::LateRequest && one.with["api"] == "EndTxn")
         .count()
 }
 
@@ -61,7 +61,7 @@ fn only_what_a_finding_needs_is_left_in_its_command() {
 fn faults_that_no_proof_names_are_found_among_all() {
     let mut run = recorded();
     run.1.findings[0].chain.clear();
-    let needed = [FaultKind::Pause, FaultKind::DropRequest];
+    let needed = [FaultType::Pause, FaultType::DropRequest];
     let (_, best) = search(&run, 2_000, |plan| {
         needed.iter().all(|kind| plan.worker.schedule.iter().any(|one| one.f == *kind))
     });

@@ -17,7 +17,7 @@
 //! ```
 
 use crate::driver_error::DriverError;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::helper::Helper;
 use crate::logs::LogCapture;
 use crate::node::NodeId;
@@ -64,14 +64,14 @@ pub(super) enum Action {
 
 impl Action {
     /// What injects a fault.
-    pub(super) fn of(fault: FaultKind) -> Option<Action> {
+    pub(super) fn of(fault: FaultType) -> Option<Action> {
         Some(match fault {
-            FaultKind::Start => Action::Start,
-            FaultKind::Stop | FaultKind::Restart => Action::Stop,
-            FaultKind::Kill => Action::Kill,
-            FaultKind::Pause => Action::Pause,
-            FaultKind::Resume => Action::Resume,
-            FaultKind::Partition | FaultKind::Isolate => Action::Partition,
+            FaultType::Start => Action::Start,
+            FaultType::Stop | FaultType::Restart => Action::Stop,
+            FaultType::Kill => Action::Kill,
+            FaultType::Pause => Action::Pause,
+            FaultType::Resume => Action::Resume,
+            FaultType::Partition | FaultType::Isolate => Action::Partition,
             _ => return None,
         })
     }
@@ -97,7 +97,7 @@ impl Commands {
     ///
     /// # Errors
     /// As for each action, or that there is no command for such a fault.
-    pub fn of(&self, fault: FaultKind) -> Result<&Private, String> {
+    pub fn of(&self, fault: FaultType) -> Result<&Private, String> {
         self.get(
             Action::of(fault)
                 .ok_or_else(|| format!("there is no command for {fault} in a layout"))?,
@@ -317,10 +317,10 @@ mod tests {
         let text = "[commands]\nkill = 'echo all {node}'\n[[node]]\nid = 1\naddress = 'h:1'\n\
                     [[node]]\nid = 2\naddress = 'h:2'\nkill = 'echo own {node} at {address}'\n";
         let nodes = read(text).unwrap().addressed().unwrap();
-        let said = |node: &ExternalNode| node.commands.of(FaultKind::Kill).unwrap().to_owned();
+        let said = |node: &ExternalNode| node.commands.of(FaultType::Kill).unwrap().to_owned();
         assert_eq!(run(&said(&nodes[0]), &nodes[0]).await.unwrap().expose(), "all 1");
         assert_eq!(run(&said(&nodes[1]), &nodes[1]).await.unwrap().expose(), "own 2 at h:2");
-        let why = nodes[0].commands.of(FaultKind::Pause).unwrap_err();
+        let why = nodes[0].commands.of(FaultType::Pause).unwrap_err();
         assert!(why.contains("`pause`"), "{why}");
         let why = run(&"echo gone >&2; exit 3".into(), &nodes[0]).await.unwrap_err();
         assert!(why.contains("gone") && why.contains('3'), "{why}");

@@ -7,7 +7,7 @@ use crate::driver_error::{DriverError, no_upgrade, to_each};
 use crate::drivers::ports;
 use crate::error::about;
 use crate::events::EventBus;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::identity::ProcessIdentity;
 use crate::local::{LocalProcesses, RunContext};
 use crate::logs::LineReader;
@@ -267,7 +267,7 @@ impl LocalDriver {
 
     /// Kills those of the nodes that run.
     async fn kill(&self, nodes: &[NodeId]) {
-        to_each(nodes, |node| self.local.control(FaultKind::Kill, node, None)).await;
+        to_each(nodes, |node| self.local.control(FaultType::Kill, node, None)).await;
     }
 
     /// The nodes whose process runs, with the hosts that they listen on.
@@ -316,7 +316,7 @@ impl Driver for LocalDriver {
         &self.local.context().events
     }
 
-    fn supports(&self, fault: FaultKind) -> Result<(), String> {
+    fn supports(&self, fault: FaultType) -> Result<(), String> {
         let context = self.local.context();
         self.local.may_signal(fault)?;
         context.abilities.allow(fault)?;
@@ -378,12 +378,12 @@ impl Driver for LocalDriver {
         }
         *self.prepared.lock() = nodes.into_iter().map(|node| (node.node, node)).collect();
         if let Some(controller) = controller {
-            self.control(FaultKind::Start, controller).await?;
+            self.control(FaultType::Start, controller).await?;
         }
         Ok(())
     }
 
-    async fn control(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError> {
+    async fn control(&self, fault: FaultType, node: NodeId) -> Result<FaultWitness, DriverError> {
         let spec = self.prepared.lock().get(&node).map(|prepared| prepared.spec.clone());
         self.local.control(fault, node, spec.as_ref()).await
     }

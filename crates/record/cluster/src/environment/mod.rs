@@ -15,7 +15,7 @@ pub use power_loss::{UnknownSyncs, check_file_system};
 pub(crate) use clock::{SkewedClock, library};
 
 use crate::error::about;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::identity::ProcessIdentity;
 use crate::net::{BlockedPath, Namespaces};
 use crate::node::NodeId;
@@ -53,7 +53,7 @@ pub(crate) struct FaultEnvironment {
 /// A network partition in force. There can be several at once.
 #[derive(Clone, Debug)]
 pub(crate) struct Split {
-    pub(crate) kind: FaultKind,
+    pub(crate) kind: FaultType,
     pub(crate) victims: Vec<NodeId>,
     pub(crate) cuts: BTreeSet<BlockedPath>,
 }
@@ -126,7 +126,7 @@ impl FaultEnvironment {
     }
 
     /// Ends one partition and returns its blocked paths.
-    pub(crate) fn end_split(&self, kind: FaultKind, victims: &[NodeId]) -> BTreeSet<BlockedPath> {
+    pub(crate) fn end_split(&self, kind: FaultType, victims: &[NodeId]) -> BTreeSet<BlockedPath> {
         let mut splits = self.splits.lock();
         let at = splits.iter().position(|s| s.kind == kind && s.victims == victims);
         at.map(|at| splits.remove(at).cuts).unwrap_or_default()

@@ -4,7 +4,7 @@ use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::{DriverError, Outcomes};
 use crate::environment::NETWORK;
 use crate::error::about;
-use crate::fault::{FaultKind, sight};
+use crate::fault::{FaultType, sight};
 use crate::local::{COUNTING, Seen, blocking};
 use crate::node::NodeId;
 use crate::proxy::Proxy;
@@ -18,7 +18,7 @@ impl Fault for Bandwidth {
         Description {
             settings: &["bandwidth-kbit"],
             odds: Some(Odds::new(15, 3)),
-            ..Description::new(FaultKind::Bandwidth, Needs::PeerLinks)
+            ..Description::new(FaultType::Bandwidth, Needs::PeerLinks)
         }
     }
 

@@ -3,7 +3,7 @@
 use super::{Description, Fault, Needs, Victims};
 use crate::driver_error::Outcomes;
 use crate::environment::files::{damage_sight, flip_bits};
-use crate::fault::{FaultKind, FaultSettings};
+use crate::fault::{FaultSettings, FaultType};
 use crate::local::NodeFiles;
 use async_trait::async_trait;
 
@@ -14,7 +14,7 @@ impl Fault for BitFlip {
     fn describe(&self) -> Description {
         Description {
             settings: &["flips", "log-suffix"],
-            ..Description::new(FaultKind::BitFlip, Needs::Nothing)
+            ..Description::new(FaultType::BitFlip, Needs::Nothing)
         }
     }
 
@@ -28,6 +28,6 @@ impl Fault for BitFlip {
     }
 
     async fn heal(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Start).await
+        victims.control(FaultType::Start).await
     }
 }

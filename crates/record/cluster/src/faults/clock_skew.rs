@@ -4,7 +4,7 @@ use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::{DriverError, Outcomes};
 use crate::environment::{CLOCK, SkewedClock, clock};
 use crate::error::about;
-use crate::fault::{FaultKind, FaultObservation, sight};
+use crate::fault::{FaultObservation, FaultType, sight};
 use crate::local::{LocalProcesses, blocking};
 use crate::node::NodeId;
 use async_trait::async_trait;
@@ -22,7 +22,7 @@ impl Fault for ClockSkew {
         Description {
             settings: &["skew-ms"],
             odds: Some(Odds::new(5, 3)),
-            ..Description::new(FaultKind::ClockSkew, Needs::OwnClock)
+            ..Description::new(FaultType::ClockSkew, Needs::OwnClock)
         }
     }
 

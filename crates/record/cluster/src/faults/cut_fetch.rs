@@ -2,7 +2,7 @@
 
 use super::Description;
 use super::requests::{RequestFault, rule_only_for};
-use crate::fault::{FaultKind, FaultSettings};
+use crate::fault::{FaultSettings, FaultType};
 use crate::proxy::{Direction, FrameAction, FrameRule};
 use kafka_protocol::messages::ApiKey;
 
@@ -10,12 +10,12 @@ pub(super) struct CutFetch;
 
 impl RequestFault for CutFetch {
     fn describe(&self) -> Description {
-        Description::of_requests(FaultKind::CutFetch)
+        Description::of_requests(FaultType::CutFetch)
     }
 
     fn rule(&self, settings: &FaultSettings) -> Result<FrameRule, String> {
         rule_only_for(
-            FaultKind::CutFetch,
+            FaultType::CutFetch,
             ApiKey::Fetch,
             settings,
             Direction::Down,

@@ -3,7 +3,7 @@
 use super::requests::rule_for;
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::{FaultKind, FaultSettings};
+use crate::fault::{FaultSettings, FaultType};
 use crate::proxy::{Direction, FrameAction, FrameRule};
 use async_trait::async_trait;
 use std::time::Duration;
@@ -16,7 +16,7 @@ impl Fault for Delay {
         Description {
             settings: &["delay-ms", "api", "frames"],
             odds: Some(Odds::new(15, 3)),
-            ..Description::new(FaultKind::Delay, Needs::Proxy)
+            ..Description::new(FaultType::Delay, Needs::Proxy)
         }
     }
 

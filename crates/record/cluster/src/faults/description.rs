@@ -1,7 +1,7 @@
 //! What plans, audits and the manual need to know about a fault.
 
 use super::Needs;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::targets::Target;
 use kafka_protocol::messages::ApiKey;
 
@@ -9,7 +9,7 @@ use kafka_protocol::messages::ApiKey;
 #[derive(Debug, Clone, Copy)]
 pub struct Description {
     /// Its kind, which has its name and its cost.
-    pub kind: FaultKind,
+    pub kind: FaultType,
     /// What the cluster and the machine must offer.
     pub needs: Needs,
     /// Whether it has an effect only on brokers that replicate to each other.
@@ -28,7 +28,7 @@ pub struct Description {
 
 impl Description {
     /// A fault without settings that no audit draws.
-    pub(super) const fn new(kind: FaultKind, needs: Needs) -> Self {
+    pub(super) const fn new(kind: FaultType, needs: Needs) -> Self {
         Description {
             kind,
             needs,
@@ -42,7 +42,7 @@ impl Description {
     }
 
     /// A fault that the proxy injects into the requests or responses of one API.
-    pub(super) const fn of_requests(kind: FaultKind) -> Self {
+    pub(super) const fn of_requests(kind: FaultType) -> Self {
         Description {
             settings: &["api", "frames"],
             overlaps_itself: true,

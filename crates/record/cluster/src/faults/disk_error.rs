@@ -3,7 +3,7 @@
 use super::{Description, Fault, Needs, Victims};
 use crate::driver_error::Outcomes;
 use crate::environment::Disk;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::local::Writes;
 use async_trait::async_trait;
 
@@ -12,7 +12,7 @@ pub(super) struct DiskError;
 #[async_trait]
 impl Fault for DiskError {
     fn describe(&self) -> Description {
-        Description::new(FaultKind::DiskError, Needs::OwnDisk)
+        Description::new(FaultType::DiskError, Needs::OwnDisk)
     }
 
     async fn inject(&self, victims: &Victims<'_>) -> Outcomes {

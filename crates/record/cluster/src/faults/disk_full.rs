@@ -3,7 +3,7 @@
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::{DriverError, Outcomes};
 use crate::environment::Disk;
-use crate::fault::{FaultKind, FaultObservation, sight};
+use crate::fault::{FaultObservation, FaultType, sight};
 use crate::local::Writes;
 use crate::node::NodeId;
 use async_trait::async_trait;
@@ -15,7 +15,7 @@ impl Fault for DiskFull {
     fn describe(&self) -> Description {
         Description {
             odds: Some(Odds::new(5, 3)),
-            ..Description::new(FaultKind::DiskFull, Needs::OwnDisk)
+            ..Description::new(FaultType::DiskFull, Needs::OwnDisk)
         }
     }
 

@@ -3,7 +3,7 @@
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;
 use crate::environment::Disk;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::local::Writes;
 use async_trait::async_trait;
 use std::time::Duration;
@@ -19,7 +19,7 @@ impl Fault for DiskSlow {
         Description {
             settings: &["delay-ms"],
             odds: Some(Odds::new(5, 3)),
-            ..Description::new(FaultKind::DiskSlow, Needs::OwnDisk)
+            ..Description::new(FaultType::DiskSlow, Needs::OwnDisk)
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::requests::{RequestFault, rule_for};
 use super::{Description, Odds};
-use crate::fault::{FaultKind, FaultSettings};
+use crate::fault::{FaultSettings, FaultType};
 use crate::proxy::{Direction, FrameAction, FrameRule};
 
 pub(super) struct DropRequest;
@@ -12,7 +12,7 @@ impl RequestFault for DropRequest {
         Description {
             aims_at: Some(|_| true),
             odds: Some(Odds::new(60, 4)),
-            ..Description::of_requests(FaultKind::DropRequest)
+            ..Description::of_requests(FaultType::DropRequest)
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::requests::{RequestFault, rule_for};
 use super::{Description, Odds, When};
-use crate::fault::{FaultKind, FaultSettings};
+use crate::fault::{FaultSettings, FaultType};
 use crate::proxy::{FrameRule, api_number, choose_error};
 use kafka_protocol::messages::ApiKey;
 
@@ -19,7 +19,7 @@ impl RequestFault for ErrorResponse {
                 )
             }),
             odds: Some(Odds::new(100, 24).when(When::OfLibrary)),
-            ..Description::of_requests(FaultKind::ErrorResponse)
+            ..Description::of_requests(FaultType::ErrorResponse)
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::requests::{RequestFault, rule_for, tolerates_copies};
 use super::{Description, Odds};
-use crate::fault::{FaultKind, FaultSettings};
+use crate::fault::{FaultSettings, FaultType};
 use crate::proxy::{Direction, FrameAction, FrameRule};
 
 pub(super) struct HoldRequest;
@@ -12,7 +12,7 @@ impl RequestFault for HoldRequest {
         Description {
             aims_at: Some(tolerates_copies),
             odds: Some(Odds::new(60, 4)),
-            ..Description::of_requests(FaultKind::HoldRequest)
+            ..Description::of_requests(FaultType::HoldRequest)
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Description, Fault, Needs, Odds, Sides, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::net::{BlockedPath, Member};
 use async_trait::async_trait;
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ impl Fault for Isolate {
         Description {
             overlaps_itself: true,
             odds: Some(Odds::new(15, 3)),
-            ..Description::new(FaultKind::Isolate, Needs::PeerLinks)
+            ..Description::new(FaultType::Isolate, Needs::PeerLinks)
         }
     }
 

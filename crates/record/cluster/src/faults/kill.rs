@@ -2,7 +2,7 @@
 
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use async_trait::async_trait;
 
 pub(super) struct Kill;
@@ -12,15 +12,15 @@ impl Fault for Kill {
     fn describe(&self) -> Description {
         Description {
             odds: Some(Odds::new(85, 16)),
-            ..Description::new(FaultKind::Kill, Needs::Nothing)
+            ..Description::new(FaultType::Kill, Needs::Nothing)
         }
     }
 
     async fn inject(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Kill).await
+        victims.control(FaultType::Kill).await
     }
 
     async fn heal(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Start).await
+        victims.control(FaultType::Start).await
     }
 }

@@ -4,7 +4,7 @@ use super::{Description, Fault, Needs, Odds, Victims, When};
 use crate::driver_error::Outcomes;
 use crate::environment::folders;
 use crate::error::about;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use async_trait::async_trait;
 
 const LOG_DIR: &str = "a node's log directory";
@@ -16,7 +16,7 @@ impl Fault for LogDirFailure {
     fn describe(&self) -> Description {
         Description {
             odds: Some(Odds::new(60, 8).when(When::Later)),
-            ..Description::new(FaultKind::LogDirFailure, Needs::SeveralLogDirs)
+            ..Description::new(FaultType::LogDirFailure, Needs::SeveralLogDirs)
         }
     }
 

@@ -3,7 +3,7 @@
 use super::{Description, Fault, Needs, Odds, Victims, When};
 use crate::driver_error::Outcomes;
 use crate::environment::{files, indexes};
-use crate::fault::{FaultKind, FaultObservation};
+use crate::fault::{FaultObservation, FaultType};
 use crate::local::NodeFiles;
 use async_trait::async_trait;
 
@@ -14,7 +14,7 @@ impl Fault for LoseIndexes {
     fn describe(&self) -> Description {
         Description {
             odds: Some(Odds::new(60, 8).when(When::Later)),
-            ..Description::new(FaultKind::LoseIndexes, Needs::KafkaFiles)
+            ..Description::new(FaultType::LoseIndexes, Needs::KafkaFiles)
         }
     }
 
@@ -30,7 +30,7 @@ impl Fault for LoseIndexes {
     }
 
     async fn heal(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Start).await
+        victims.control(FaultType::Start).await
     }
 }
 

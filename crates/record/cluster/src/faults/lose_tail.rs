@@ -4,7 +4,7 @@ use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;
 use crate::environment::files::damage_sight;
 use crate::environment::power_loss;
-use crate::fault::{FaultKind, FaultObservation};
+use crate::fault::{FaultObservation, FaultType};
 use crate::local::NodeFiles;
 use async_trait::async_trait;
 use std::io;
@@ -20,7 +20,7 @@ impl Fault for LoseTail {
         Description {
             settings: &["tail-percent"],
             odds: Some(Odds::new(100, 4)),
-            ..Description::new(FaultKind::LoseTail, Needs::Nothing)
+            ..Description::new(FaultType::LoseTail, Needs::Nothing)
         }
     }
 
@@ -30,7 +30,7 @@ impl Fault for LoseTail {
     }
 
     async fn heal(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Start).await
+        victims.control(FaultType::Start).await
     }
 }
 

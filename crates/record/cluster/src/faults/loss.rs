@@ -4,7 +4,7 @@ use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::{DriverError, Outcomes};
 use crate::environment::NETWORK;
 use crate::error::about;
-use crate::fault::{FaultKind, sight};
+use crate::fault::{FaultType, sight};
 use crate::local::{COUNTING, Seen, blocking};
 use async_trait::async_trait;
 
@@ -16,7 +16,7 @@ impl Fault for Loss {
         Description {
             settings: &["loss-percent"],
             odds: Some(Odds::new(15, 3)),
-            ..Description::new(FaultKind::Loss, Needs::Namespaces)
+            ..Description::new(FaultType::Loss, Needs::Namespaces)
         }
     }
 

@@ -1,6 +1,6 @@
 //! The faults, one in each file. `.github/CONTRIBUTING.md` shows how to add one.
 //!
-//! The name of a fault and what it can cost a cluster are in [`FaultKind`], because the checker reads them too.
+//! The name of a fault and what it can cost a cluster are in [`FaultType`], because the checker reads them too.
 
 mod description;
 mod needs;
@@ -51,7 +51,7 @@ pub use needs::Needs;
 pub(crate) use victims::Victims;
 
 use crate::driver_error::Outcomes;
-use crate::fault::{FaultKind, FaultSettings, FaultSpec};
+use crate::fault::{FaultSettings, FaultSpec, FaultType};
 use crate::targets::Target;
 use async_trait::async_trait;
 use victims::Sides;
@@ -113,13 +113,13 @@ pub(crate) trait Fault: Sync {
     async fn heal(&self, victims: &Victims<'_>) -> Outcomes;
 }
 
-pub(crate) fn find(kind: FaultKind) -> Option<&'static dyn Fault> {
+pub(crate) fn find(kind: FaultType) -> Option<&'static dyn Fault> {
     FAULTS.iter().copied().find(|fault| fault.describe().kind == kind)
 }
 
 /// The description of a kind of fault. A composed kind such as `kill-all` needs what its injection needs, and no audit draws it.
 #[must_use]
-pub fn describe(kind: FaultKind) -> Description {
+pub fn describe(kind: FaultType) -> Description {
     match kind.injection().and_then(find).map(Fault::describe) {
         Some(own) if own.kind == kind => own,
         Some(injected) => Description { kind, odds: None, ..injected },
@@ -138,10 +138,10 @@ pub fn check(fault: &FaultSpec) -> Result<(), String> {
 impl Target {
     /// The target that a fault of this kind actually hits, if a plan aims at this one.
     #[must_use]
-    pub fn of(self, fault: FaultKind) -> Target {
+    pub fn of(self, fault: FaultType) -> Target {
         match fault {
             _ if fault.cost().hits_all => Target::All,
-            FaultKind::IsolateLeader => Target::Leader,
+            FaultType::IsolateLeader => Target::Leader,
             _ => describe(fault).target.unwrap_or(self),
         }
     }

@@ -1,7 +1,7 @@
 //! What faults need, and whether the nodes and their placement offer it.
 
 use super::describe;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::placement::{DISK_MIB, NodeCapabilities, Placement};
 
 /// What a fault needs of the cluster and of the machine.
@@ -56,7 +56,7 @@ impl NodeCapabilities {
     ///
     /// # Errors
     /// The reason why not, and what to do.
-    pub fn allow(self, fault: FaultKind) -> Result<(), String> {
+    pub fn allow(self, fault: FaultType) -> Result<(), String> {
         let allowed = match (describe(fault).needs, self.kafka) {
             (Needs::KafkaFiles | Needs::SeveralLogDirs | Needs::RemoteStorage, None) => {
                 Err("Perjury knows only Apache Kafka's files: give --cluster kafka")
@@ -89,7 +89,7 @@ impl Placement {
     /// The minimal placement for these faults. Network partitions use namespaces if `root` allows them, and otherwise
     /// the proxy.
     #[must_use]
-    pub fn for_faults(faults: &[FaultKind], root: bool) -> Self {
+    pub fn for_faults(faults: &[FaultType], root: bool) -> Self {
         let any = |needs: Needs| faults.iter().any(|fault| describe(*fault).needs == needs);
         let namespaces = any(Needs::Namespaces) || (any(Needs::PeerLinks) && root);
         Self {
@@ -127,7 +127,7 @@ impl Placement {
     ///
     /// # Errors
     /// The reason why not, and what to do.
-    pub fn supports(&self, fault: FaultKind, peer_links: bool) -> Result<(), String> {
+    pub fn supports(&self, fault: FaultType, peer_links: bool) -> Result<(), String> {
         let supported = match describe(fault).needs {
             Needs::Namespaces => require(
                 self.namespaces,
@@ -171,20 +171,20 @@ mod tests {
 
     #[test]
     fn what_is_chosen_for_faults_supports_them() {
-        for &fault in FaultKind::BREAKING {
+        for &fault in FaultType::BREAKING {
             for root in [true, false] {
                 let placement = Placement::for_faults(&[fault], root);
                 assert_eq!(placement.supports(fault, true), Ok(()), "{fault}");
             }
         }
-        assert_eq!(Placement::for_faults(&[FaultKind::Kill], true), Placement::default());
-        assert!(!Placement::for_faults(&[FaultKind::Partition], false).namespaces);
+        assert_eq!(Placement::for_faults(&[FaultType::Kill], true), Placement::default());
+        assert!(!Placement::for_faults(&[FaultType::Partition], false).namespaces);
     }
 
     #[test]
     fn the_host_refuses_what_it_cannot_do_and_says_what_to_do() {
         let host = Placement::default();
-        for &fault in FaultKind::BREAKING {
+        for &fault in FaultType::BREAKING {
             let refused = host.supports(fault, true);
             let possible = matches!(fault.domain(), FaultDomain::Process | FaultDomain::Files);
             assert_eq!(refused.is_ok(), possible, "{fault}");
@@ -192,7 +192,7 @@ mod tests {
         }
         let proxied = Placement { proxy: true, ..host };
         assert!(
-            proxied.supports(FaultKind::Partition, false).unwrap_err().contains("bypass the proxy")
+            proxied.supports(FaultType::Partition, false).unwrap_err().contains("bypass the proxy")
         );
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Description, Fault, Needs, Odds, Sides, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::net::BlockedPath;
 use async_trait::async_trait;
 use std::collections::BTreeSet;
@@ -16,7 +16,7 @@ impl Fault for OneWayIn {
             needs_peers: true,
             overlaps_itself: true,
             odds: Some(Odds::new(15, 3)),
-            ..Description::new(FaultKind::OneWayIn, Needs::PeerLinks)
+            ..Description::new(FaultType::OneWayIn, Needs::PeerLinks)
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use async_trait::async_trait;
 
 pub(super) struct Pause;
@@ -12,15 +12,15 @@ impl Fault for Pause {
     fn describe(&self) -> Description {
         Description {
             odds: Some(Odds::new(60, 8)),
-            ..Description::new(FaultKind::Pause, Needs::Nothing)
+            ..Description::new(FaultType::Pause, Needs::Nothing)
         }
     }
 
     async fn inject(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Pause).await
+        victims.control(FaultType::Pause).await
     }
 
     async fn heal(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Resume).await
+        victims.control(FaultType::Resume).await
     }
 }

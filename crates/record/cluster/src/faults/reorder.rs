@@ -2,7 +2,7 @@
 
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use async_trait::async_trait;
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ impl Fault for Reorder {
         Description {
             settings: &["delay-ms"],
             odds: Some(Odds::new(15, 3)),
-            ..Description::new(FaultKind::Reorder, Needs::Proxy)
+            ..Description::new(FaultType::Reorder, Needs::Proxy)
         }
     }
 

@@ -3,7 +3,7 @@
 
 use super::{Description, Fault, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::{FaultKind, FaultSettings};
+use crate::fault::{FaultSettings, FaultType};
 use crate::proxy::{Direction, FrameAction, FrameRule, api_number};
 use async_trait::async_trait;
 use kafka_protocol::messages::ApiKey;
@@ -48,7 +48,7 @@ pub(super) fn rule_for(
 
 /// The rule of a fault that works for only one API.
 pub(super) fn rule_only_for(
-    kind: FaultKind,
+    kind: FaultType,
     api: ApiKey,
     settings: &FaultSettings,
     direction: Direction,

@@ -2,7 +2,7 @@
 
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use async_trait::async_trait;
 
 pub(super) struct Restart;
@@ -12,12 +12,12 @@ impl Fault for Restart {
     fn describe(&self) -> Description {
         Description {
             odds: Some(Odds::new(15, 3)),
-            ..Description::new(FaultKind::Restart, Needs::Nothing)
+            ..Description::new(FaultType::Restart, Needs::Nothing)
         }
     }
 
     async fn inject(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Restart).await
+        victims.control(FaultType::Restart).await
     }
 
     async fn heal(&self, _victims: &Victims<'_>) -> Outcomes {

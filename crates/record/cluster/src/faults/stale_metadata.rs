@@ -2,7 +2,7 @@
 
 use super::requests::{RequestFault, rule_only_for};
 use super::{Description, Odds, When};
-use crate::fault::{FaultKind, FaultSettings};
+use crate::fault::{FaultSettings, FaultType};
 use crate::proxy::{Direction, FrameAction, FrameRule};
 use kafka_protocol::messages::ApiKey;
 
@@ -13,13 +13,13 @@ impl RequestFault for StaleMetadata {
         Description {
             aims_at: Some(|api| api == ApiKey::Metadata),
             odds: Some(Odds::new(60, 2).when(When::OfLibrary)),
-            ..Description::of_requests(FaultKind::StaleMetadata)
+            ..Description::of_requests(FaultType::StaleMetadata)
         }
     }
 
     fn rule(&self, settings: &FaultSettings) -> Result<FrameRule, String> {
         rule_only_for(
-            FaultKind::StaleMetadata,
+            FaultType::StaleMetadata,
             ApiKey::Metadata,
             settings,
             Direction::Down,

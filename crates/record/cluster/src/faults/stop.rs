@@ -2,7 +2,7 @@
 
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use async_trait::async_trait;
 
 pub(super) struct Stop;
@@ -12,15 +12,15 @@ impl Fault for Stop {
     fn describe(&self) -> Description {
         Description {
             odds: Some(Odds::new(15, 3)),
-            ..Description::new(FaultKind::Stop, Needs::Nothing)
+            ..Description::new(FaultType::Stop, Needs::Nothing)
         }
     }
 
     async fn inject(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Stop).await
+        victims.control(FaultType::Stop).await
     }
 
     async fn heal(&self, victims: &Victims<'_>) -> Outcomes {
-        victims.control(FaultKind::Start).await
+        victims.control(FaultType::Start).await
     }
 }

@@ -4,7 +4,7 @@ use super::{Description, Fault, Needs, Odds, Victims, When};
 use crate::driver_error::{DriverError, Outcomes};
 use crate::environment::folders;
 use crate::error::about;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::local::Seen;
 use crate::proxy::StoreFailure;
 use async_trait::async_trait;
@@ -16,7 +16,7 @@ impl Fault for StoreOutage {
     fn describe(&self) -> Description {
         Description {
             odds: Some(Odds::new(60, 8).when(When::Later)),
-            ..Description::new(FaultKind::StoreOutage, Needs::AnyStore)
+            ..Description::new(FaultType::StoreOutage, Needs::AnyStore)
         }
     }
 

@@ -4,7 +4,7 @@ use super::{Description, Fault, Needs, Odds, Victims, When};
 use crate::driver_error::{DriverError, Outcomes};
 use crate::environment::short_reads;
 use crate::error::about;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::local::{Seen, blocking};
 use crate::targets::Target;
 use async_trait::async_trait;
@@ -17,7 +17,7 @@ impl Fault for StoreShortRead {
         Description {
             target: Some(Target::All),
             odds: Some(Odds::new(60, 8).when(When::Named)),
-            ..Description::new(FaultKind::StoreShortRead, Needs::RemoteStorage)
+            ..Description::new(FaultType::StoreShortRead, Needs::RemoteStorage)
         }
     }
 

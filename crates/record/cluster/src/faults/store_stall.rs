@@ -2,7 +2,7 @@
 
 use super::{Description, Fault, Needs, Odds, Victims};
 use crate::driver_error::Outcomes;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::proxy::StoreFailure;
 use async_trait::async_trait;
 
@@ -13,7 +13,7 @@ impl Fault for StoreStall {
     fn describe(&self) -> Description {
         Description {
             odds: Some(Odds::new(60, 8)),
-            ..Description::new(FaultKind::StoreStall, Needs::LayoutStore)
+            ..Description::new(FaultType::StoreStall, Needs::LayoutStore)
         }
     }
 

@@ -60,17 +60,17 @@ fn a_partition_of_all_nodes_cuts_nothing() {
 
 #[test]
 fn some_faults_choose_their_victims_themselves() {
-    assert_eq!(Target::Follower.of(FaultKind::KillAll), Target::All);
-    assert_eq!(Target::Follower.of(FaultKind::StoreShortRead), Target::All);
-    assert_eq!(Target::All.of(FaultKind::IsolateLeader), Target::Leader);
-    assert_eq!(Target::Follower.of(FaultKind::Pause), Target::Follower);
+    assert_eq!(Target::Follower.of(FaultType::KillAll), Target::All);
+    assert_eq!(Target::Follower.of(FaultType::StoreShortRead), Target::All);
+    assert_eq!(Target::All.of(FaultType::IsolateLeader), Target::Leader);
+    assert_eq!(Target::Follower.of(FaultType::Pause), Target::Follower);
 }
 
 #[test]
 fn every_kind_that_can_be_injected_is_registered_once() {
     let mut registered = Vec::from_iter(FAULTS.iter().map(|fault| fault.describe().kind));
     registered.sort();
-    assert_eq!(registered, Vec::from_iter(BTreeSet::from_iter(FaultKind::injectable())));
+    assert_eq!(registered, Vec::from_iter(BTreeSet::from_iter(FaultType::injectable())));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::requests::{RequestFault, rule_for};
 use super::{Description, Odds, When};
-use crate::fault::{FaultKind, FaultSettings};
+use crate::fault::{FaultSettings, FaultType};
 use crate::proxy::{Direction, FrameAction, FrameRule};
 use kafka_protocol::messages::ApiKey;
 
@@ -17,7 +17,7 @@ impl RequestFault for Throttle {
                 matches!(api, Produce | Fetch | Metadata | OffsetCommit | EndTxn)
             }),
             odds: Some(Odds::new(60, 2).when(When::OfLibrary)),
-            ..Description::of_requests(FaultKind::Throttle)
+            ..Description::of_requests(FaultType::Throttle)
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::cluster::Cluster;
 use crate::driver_error::{DriverError, Outcomes, to_each, unsupported};
 use crate::environment::Split;
-use crate::fault::{FaultKind, FaultObservation, FaultSettings, FaultSpec};
+use crate::fault::{FaultObservation, FaultSettings, FaultSpec, FaultType};
 use crate::local::{LocalProcesses, NodeFiles, Seen};
 use crate::net::BlockedPath;
 use crate::node::NodeId;
@@ -15,7 +15,7 @@ use std::io;
 /// The nodes that one fault hits. The methods that return [`Outcomes`] act on all of them at the same time.
 pub(crate) struct Victims<'a> {
     cluster: &'a Cluster,
-    kind: FaultKind,
+    kind: FaultType,
     pub(super) settings: &'a FaultSettings,
     pub(super) nodes: &'a [NodeId],
 }
@@ -89,7 +89,7 @@ impl<'a> Victims<'a> {
     }
 
     /// Starts, stops, kills, pauses, resumes or restarts their processes.
-    pub(crate) async fn control(&self, action: FaultKind) -> Outcomes {
+    pub(crate) async fn control(&self, action: FaultType) -> Outcomes {
         let cluster = self.cluster;
         let control = |node| async move {
             cluster.supports(action).map_err(|why| unsupported(action, why))?;

@@ -3,7 +3,7 @@
 use super::LocalProcesses;
 use crate::driver_error::DriverError;
 use crate::error::about;
-use crate::fault::{FaultKind, FaultObservation};
+use crate::fault::{FaultObservation, FaultType};
 use crate::node::NodeId;
 use crate::witness::FaultWitness;
 use std::io;
@@ -23,12 +23,12 @@ impl LocalProcesses {
     /// Kills a node, and lets `damage` change its files and say what shows that.
     pub(crate) async fn kill_and_damage(
         &self,
-        kind: FaultKind,
+        kind: FaultType,
         node: NodeId,
         damage: impl FnOnce(&NodeFiles) -> io::Result<Vec<FaultObservation>> + Send + 'static,
     ) -> Result<FaultWitness, DriverError> {
         let environment = self.environment()?;
-        let mut witness = self.control(FaultKind::Kill, node, None).await?;
+        let mut witness = self.control(FaultType::Kill, node, None).await?;
         witness.fault = kind;
         let originals = {
             let mut damages = environment.damages.lock();
@@ -42,7 +42,7 @@ impl LocalProcesses {
     }
 
     pub(crate) async fn kill_if_running(&self, node: NodeId) -> Result<(), DriverError> {
-        match self.control(FaultKind::Kill, node, None).await {
+        match self.control(FaultType::Kill, node, None).await {
             Ok(_) | Err(DriverError::NotRunning(_)) => Ok(()),
             Err(error) => Err(error),
         }

@@ -17,7 +17,7 @@ use crate::driver_error::DriverError;
 use crate::environment::{FaultEnvironment, power_loss};
 use crate::error::about;
 use crate::events::Observation;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::guard::Guard;
 use crate::identity::ProcessIdentity;
 use crate::logs::LogCapture;
@@ -232,7 +232,7 @@ impl LocalProcesses {
         self.closed.store(true, Ordering::SeqCst);
         let stops = self.slots.iter().map(|(node, slot)| async move {
             let _turn = slot.turn.lock().await;
-            let mut witness = FaultWitness::new(FaultKind::Stop, *node, self.now_ns());
+            let mut witness = FaultWitness::new(FaultType::Stop, *node, self.now_ns());
             match self.end(slot, &mut witness, self.context.stop_timeout.min(LAST_STOP)).await {
                 Ok(()) | Err(DriverError::NotRunning(_)) => {}
                 Err(error) => tracing::error!(%node, %error, "a node cannot be stopped"),

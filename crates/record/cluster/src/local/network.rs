@@ -5,7 +5,7 @@ use super::inject::blocking;
 use crate::driver_error::DriverError;
 use crate::environment::{FaultEnvironment, NETWORK, PROXY, Split};
 use crate::error::about;
-use crate::fault::{FaultKind, FaultObservation, sight};
+use crate::fault::{FaultObservation, FaultType, sight};
 use crate::net::{BlockedPath, Member};
 use crate::node::NodeId;
 use crate::probe::answer_state;
@@ -135,7 +135,7 @@ impl LocalProcesses {
     /// Unblocks the paths of one partition, and tries the connections that no other partition blocks.
     pub(crate) async fn rejoin(
         &self,
-        kind: FaultKind,
+        kind: FaultType,
         victims: &[NodeId],
     ) -> Result<Seen, DriverError> {
         let environment = &self.environment()?;

@@ -5,7 +5,7 @@ use super::inject::blocking;
 use crate::driver_error::DriverError;
 use crate::environment::{FaultEnvironment, PROXY};
 use crate::error::about;
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::node::NodeId;
 use crate::undo::UndoJournal;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -33,8 +33,8 @@ impl LocalProcesses {
     }
 
     /// Refuses a pause without a guard, since a stopped process that nobody watches would outlive a crash of this one.
-    pub(crate) fn may_signal(&self, fault: FaultKind) -> Result<(), String> {
-        if fault == FaultKind::Pause && self.context().guard.is_none() {
+    pub(crate) fn may_signal(&self, fault: FaultType) -> Result<(), String> {
+        if fault == FaultType::Pause && self.context().guard.is_none() {
             return Err("there is no guard process to stop it after a crash".to_owned());
         }
         Ok(())

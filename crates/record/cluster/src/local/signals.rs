@@ -2,7 +2,7 @@
 
 use super::{LocalProcesses, Slot, mark_undone};
 use crate::driver_error::{DriverError, unsupported};
-use crate::fault::FaultKind;
+use crate::fault::FaultType;
 use crate::identity::ProcessIdentity;
 use crate::node::NodeId;
 use crate::probe::answer_state;
@@ -34,7 +34,7 @@ impl LocalProcesses {
     /// that nobody watches would outlive a crash of this one.
     pub async fn control(
         &self,
-        fault: FaultKind,
+        fault: FaultType,
         node: NodeId,
         spec: Option<&ProcessSpec>,
     ) -> Result<FaultWitness, DriverError> {
@@ -43,14 +43,14 @@ impl LocalProcesses {
         let _turn = slot.turn.lock().await;
         let mut witness = FaultWitness::new(fault, node, self.now_ns());
         match fault {
-            FaultKind::Start => {
+            FaultType::Start => {
                 if let Some(process) = slot.running() {
                     let process = process.identity();
                     return Err(DriverError::AlreadyRunning { node, process });
                 }
                 self.launch(slot, spec, &mut witness).await?;
             }
-            FaultKind::Restart => {
+            FaultType::Restart => {
                 self.end(slot, &mut witness, self.context.stop_timeout).await?;
                 let before = witness.before;
                 self.launch(slot, spec, &mut witness).await?;
@@ -58,15 +58,15 @@ impl LocalProcesses {
                 // What was seen of the port belongs to the old process.
                 witness.port = None;
             }
-            FaultKind::Stop | FaultKind::Kill => {
+            FaultType::Stop | FaultType::Kill => {
                 self.end(slot, &mut witness, self.context.stop_timeout).await?;
                 self.ask_peers(&mut witness).await;
             }
-            FaultKind::Pause => {
+            FaultType::Pause => {
                 self.pause(slot, &mut witness).await?;
                 self.ask_peers(&mut witness).await;
             }
-            FaultKind::Resume => {
+            FaultType::Resume => {
                 let process = slot.running().ok_or(DriverError::NotRunning(node))?.identity();
                 self.signal_and_watch(&mut witness, process, ProcessSignal::Continue).await?;
                 self.mark_resumed(slot).await;
@@ -90,7 +90,7 @@ impl LocalProcesses {
         witness.before = Some(identity);
         witness.state_before = identity.stat().map(|stat| stat.state);
         witness.signal_ns = Some(self.now_ns());
-        if witness.fault == FaultKind::Kill {
+        if witness.fault == FaultType::Kill {
             process.kill()?;
         } else {
             process.terminate()?;

@@ -5,7 +5,7 @@ use crate::support::guard_command;
 use perjury_cluster::doctor::{Finding, Severity};
 use perjury_cluster::drivers::LocalDriver;
 use perjury_cluster::drivers::chronik::{Chronik, ChronikOptions, Layout, Profile};
-use perjury_cluster::{Cluster, ClusterOptions, Driver, FaultKind, LikelyCause, RunContext};
+use perjury_cluster::{Cluster, ClusterOptions, Driver, FaultType, LikelyCause, RunContext};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -334,7 +334,7 @@ async fn complaints_of_running_nodes_are_understood() {
         let driver = bench.driver(&three(START, &format!("PLAY = \"{says}\", END = ''"))).await;
         driver.prepare().await.unwrap();
         let node = driver.nodes()[0];
-        driver.control(FaultKind::Start, node).await.unwrap();
+        driver.control(FaultType::Start, node).await.unwrap();
         let heard = driver.clone();
         crate::support::eventually("the node complains", || !heard.complaints().is_empty()).await;
         let found = driver.complaints();

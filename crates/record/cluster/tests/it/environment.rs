@@ -7,7 +7,7 @@ use perjury_cluster::proxy::capture::{Packet, Way};
 use perjury_cluster::proxy::wire::{Listener, Message, Wire};
 use perjury_cluster::proxy::{Direction, FrameAction, FrameRule};
 use perjury_cluster::{
-    Driver, FaultDomain, FaultKind, FaultSettings, FaultSpec, KafkaProbe, MetadataProbe,
+    Driver, FaultDomain, FaultSettings, FaultSpec, FaultType, KafkaProbe, MetadataProbe,
     NodeCapabilities, NodeId, Placement, ProcessIdentity, undo,
 };
 use std::path::Path;
@@ -18,7 +18,7 @@ const ALL: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 const EMBEDDED: NodeCapabilities = NodeCapabilities::EMBEDDED;
 
 /// Why this test may not inject a fault as root would, if it may not.
-fn possible(fault: FaultKind, as_root: bool) -> Result<(), String> {
+fn possible(fault: FaultType, as_root: bool) -> Result<(), String> {
     if as_root && !nix_is_root() {
         return Err(format!("{fault} in namespaces needs root"));
     }
@@ -66,7 +66,7 @@ fn mounts_below(dir: &Path) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn splits_between_namespaces_are_seen_from_inside_and_leave_nothing() {
-    if let Err(why) = possible(FaultKind::Loss, true) {
+    if let Err(why) = possible(FaultType::Loss, true) {
         return crate::support::left_out(&why);
     }
     let rig = rig(Placement { namespaces: true, ..Placement::default() });
@@ -76,7 +76,7 @@ async fn splits_between_namespaces_are_seen_from_inside_and_leave_nothing() {
         .map(|node| rig.driver.local().namespaces().unwrap().namespace(*node).unwrap().into())
         .collect();
     assert!(own.iter().all(|name| namespaces().contains(name)));
-    use FaultKind::{Halves, Isolate, OneWayIn, OneWayOut, Partition, Ring};
+    use FaultType::{Halves, Isolate, OneWayIn, OneWayOut, Partition, Ring};
     for kind in [Partition, Isolate, OneWayIn, OneWayOut, Halves, Ring] {
         injected_and_healed(&rig, &kind.into(), &ALL[..1]).await;
     }
@@ -100,11 +100,11 @@ async fn without_root_the_proxy_splits_nodes_and_clients() {
         let told = format!("{}:{}", broker.host, broker.port);
         assert_eq!(Some(told), rig.driver.address(broker.id), "clients are led to the links");
     }
-    use FaultKind::{Isolate, OneWayIn, Partition};
+    use FaultType::{Isolate, OneWayIn, Partition};
     for kind in [Partition, Isolate, OneWayIn] {
         injected_and_healed(&rig, &kind.into(), &ALL[1..2]).await;
     }
-    assert!(rig.cluster.supports(FaultKind::Loss).unwrap_err().contains("--network namespaces"));
+    assert!(rig.cluster.supports(FaultType::Loss).unwrap_err().contains("--network namespaces"));
     rig.cluster.shutdown().await;
 }
 
@@ -112,19 +112,19 @@ async fn without_root_the_proxy_splits_nodes_and_clients() {
 async fn the_proxy_delays_links_and_drops_holds_and_counts_frames() {
     let rig = rig(Placement { proxy: true, ..Placement::default() });
     rig.cluster.form(LONG).await.unwrap();
-    for kind in [FaultKind::Delay, FaultKind::Reorder] {
+    for kind in [FaultType::Delay, FaultType::Reorder] {
         injected_and_healed(&rig, &kind.into(), &ALL[..1]).await;
     }
     // The observer requests metadata all the time: the fault hits the frames of those requests.
     let settings =
         FaultSettings { api: Some("Metadata".to_owned()), frames: 2, ..FaultSettings::default() };
-    use FaultKind::{DropRequest, DropResponse, DuplicateRequest, HoldRequest, HoldResponse};
+    use FaultType::{DropRequest, DropResponse, DuplicateRequest, HoldRequest, HoldResponse};
     for kind in [DropRequest, DropResponse, DuplicateRequest, HoldRequest, HoldResponse] {
         let fault = FaultSpec { kind, settings: settings.clone() };
         injected_and_healed(&rig, &fault, &ALL[..1]).await;
     }
     // Nobody fetches here, so that nothing is hit and nothing is witnessed.
-    let outcome = rig.cluster.apply(&FaultKind::CutFetch.into(), &ALL[..1]).await.remove(0).1;
+    let outcome = rig.cluster.apply(&FaultType::CutFetch.into(), &ALL[..1]).await.remove(0).1;
     assert!(!outcome.unwrap().witnessed);
     rig.cluster.shutdown().await;
 }
@@ -221,14 +221,14 @@ async fn a_late_request_loses_its_client_at_once_and_reaches_the_node_when_its_r
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_of_its_own_fills_slows_and_breaks() {
-    if let Err(why) = possible(FaultKind::DiskFull, true) {
+    if let Err(why) = possible(FaultType::DiskFull, true) {
         return crate::support::left_out(&why);
     }
     let rig = rig(Placement { disk_mib: Some(24), ..Placement::default() });
     rig.cluster.form(LONG).await.unwrap();
     let data = rig.driver.local().data_dir(NodeId(1));
     std::fs::write(data.join("kept"), "kept").unwrap();
-    for kind in [FaultKind::DiskFull, FaultKind::DiskSlow, FaultKind::DiskError] {
+    for kind in [FaultType::DiskFull, FaultType::DiskSlow, FaultType::DiskError] {
         injected_and_healed(&rig, &kind.into(), &ALL[..1]).await;
         std::fs::write(data.join("works"), "again").unwrap();
     }
@@ -243,7 +243,7 @@ async fn a_clock_that_a_node_does_not_go_by_is_not_believed_to_be_off() {
     let rig = rig(Placement { clock: true, ..Placement::default() });
     rig.cluster.form(LONG).await.unwrap();
     // The stand-in never looks at its clock.
-    let outcome = rig.cluster.apply(&FaultKind::ClockSkew.into(), &ALL[..1]).await.remove(0).1;
+    let outcome = rig.cluster.apply(&FaultType::ClockSkew.into(), &ALL[..1]).await.remove(0).1;
     let witness = outcome.unwrap();
     assert!(!witness.witnessed, "{}", witness.why);
     rig.cluster.shutdown().await;
@@ -257,19 +257,19 @@ async fn a_killed_node_s_files_lose_their_tail_or_a_bit_and_the_original_is_kept
     let log = partition.join("00000000000000000000.log");
     std::fs::create_dir_all(&partition).unwrap();
     std::fs::write(&log, [7; 10 * 4096]).unwrap();
-    injected_and_healed(&rig, &FaultKind::LoseTail.into(), &ALL[..1]).await;
+    injected_and_healed(&rig, &FaultType::LoseTail.into(), &ALL[..1]).await;
     let spared = [vec![7; 6 * 4096], vec![0; 4 * 4096]].concat();
     assert_eq!(std::fs::read(&log).unwrap(), spared);
-    injected_and_healed(&rig, &FaultKind::BitFlip.into(), &ALL[..1]).await;
+    injected_and_healed(&rig, &FaultType::BitFlip.into(), &ALL[..1]).await;
     assert_ne!(std::fs::read(&log).unwrap(), spared);
     // Without a file there is nothing to lose, and nothing is witnessed.
-    let outcome = rig.cluster.apply(&FaultKind::LoseTail.into(), &ALL[1..2]).await.remove(0).1;
+    let outcome = rig.cluster.apply(&FaultType::LoseTail.into(), &ALL[1..2]).await.remove(0).1;
     assert!(!outcome.unwrap().witnessed);
     rig.cluster.shutdown().await;
 }
 
 /// Starts a parent that injects these faults at the same time and is killed with SIGKILL; replays its journal.
-async fn killed_in_the_middle_of(faults: &[FaultKind]) {
+async fn killed_in_the_middle_of(faults: &[FaultType]) {
     let dir = tempfile::tempdir().unwrap();
     let before = namespaces();
     let names: Vec<&str> = faults.iter().map(|fault| fault.as_str()).collect();
@@ -296,15 +296,15 @@ async fn killed_in_the_middle_of(faults: &[FaultKind]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_sigkill_in_the_middle_of_each_kind_of_fault_a_replay_restores_the_machine() {
-    let of = |domains: &[FaultDomain]| -> Vec<FaultKind> {
-        FaultKind::BREAKING
+    let of = |domains: &[FaultDomain]| -> Vec<FaultType> {
+        FaultType::BREAKING
             .iter()
             .copied()
             .filter(|kind| domains.contains(&kind.domain()))
             .collect()
     };
     // Faults that kill or stop a process go three at a time, one per node; the others do not interfere with each other.
-    let mut groups: Vec<Vec<FaultKind>> =
+    let mut groups: Vec<Vec<FaultType>> =
         of(&[FaultDomain::Process, FaultDomain::Files]).chunks(3).map(<[_]>::to_vec).collect();
     groups.extend(
         [
@@ -316,7 +316,7 @@ async fn after_sigkill_in_the_middle_of_each_kind_of_fault_a_replay_restores_the
         .map(of),
     );
     let covered: usize = groups.iter().map(Vec::len).sum();
-    assert_eq!(covered, FaultKind::BREAKING.len());
+    assert_eq!(covered, FaultType::BREAKING.len());
     let mut impossible = Vec::new();
     for group in groups {
         let first = group[0];
@@ -335,7 +335,7 @@ async fn after_sigkill_in_the_middle_of_each_kind_of_fault_a_replay_restores_the
 async fn splits_overlap_and_each_heals_its_own() {
     let rig = rig(Placement { proxy: true, ..Placement::default() });
     rig.cluster.form(LONG).await.unwrap();
-    let (one, other) = (FaultKind::OneWayIn.into(), FaultKind::Isolate.into());
+    let (one, other) = (FaultType::OneWayIn.into(), FaultType::Isolate.into());
     let seen = async |healed: bool, fault: &FaultSpec, node: NodeId| {
         let done = if healed {
             rig.cluster.heal(fault, &[node]).await

@@ -3,7 +3,7 @@
 use crate::support::{LONG, Rig, eventually};
 use perjury_cluster::probe::{KafkaProbe, MetadataProbe, NewTopic, ProbeError};
 use perjury_cluster::{
-    Cluster, ClusterMetadata, ClusterOptions, Driver, DriverError, FaultKind, FaultWitness,
+    Cluster, ClusterMetadata, ClusterOptions, Driver, DriverError, FaultType, FaultWitness,
     LocalProcesses, NodeId, Observation, PortState, ProcessIdentity, ProcessSpec, RunContext,
     Target, TopicError, undo,
 };
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-async fn inject(rig: &Rig, fault: FaultKind, node: i32) -> FaultWitness {
+async fn inject(rig: &Rig, fault: FaultType, node: i32) -> FaultWitness {
     let mut results = rig.cluster.inject(fault, &[NodeId(node)]).await;
     results.remove(0).1.unwrap()
 }
@@ -29,7 +29,7 @@ async fn formed(args: &[&str]) -> Rig {
 async fn a_kill_and_the_start_after_it_are_witnessed() {
     let mut rig = formed(&[]).await;
     let old = rig.process(2);
-    let killed = inject(&rig, FaultKind::Kill, 2).await;
+    let killed = inject(&rig, FaultType::Kill, 2).await;
     assert!(killed.witnessed, "{}", killed.why);
     assert_eq!(killed.before, Some(old));
     assert!(killed.gone_ns >= killed.signal_ns && killed.signal_ns >= Some(killed.asked_ns));
@@ -41,14 +41,14 @@ async fn a_kill_and_the_start_after_it_are_witnessed() {
     let down = rig.event(|e| matches!(e.seen, Observation::NodeDown { .. })).await;
     assert_eq!(down.node, Some(2));
 
-    let again = rig.cluster.inject(FaultKind::Kill, &[NodeId(2)]).await;
+    let again = rig.cluster.inject(FaultType::Kill, &[NodeId(2)]).await;
     assert!(matches!(again[0].1, Err(DriverError::NotRunning(NodeId(2)))));
-    let started = inject(&rig, FaultKind::Start, 2).await;
+    let started = inject(&rig, FaultType::Start, 2).await;
     assert!(started.witnessed, "{}", started.why);
     assert_eq!(started.before, Some(old));
     assert_ne!(started.after, Some(old));
     assert_eq!(started.port.as_ref().unwrap().answered, Some(true));
-    let twice = rig.cluster.inject(FaultKind::Start, &[NodeId(2)]).await;
+    let twice = rig.cluster.inject(FaultType::Start, &[NodeId(2)]).await;
     assert!(matches!(twice[0].1, Err(DriverError::AlreadyRunning { .. })));
     let text = serde_json::to_string(&killed).unwrap();
     assert_eq!(serde_json::from_str::<FaultWitness>(&text).unwrap(), killed);
@@ -59,7 +59,7 @@ async fn a_kill_and_the_start_after_it_are_witnessed() {
 async fn a_paused_node_stands_still_until_it_is_resumed() {
     let rig = formed(&[]).await;
     let process = rig.process(1);
-    let paused = inject(&rig, FaultKind::Pause, 1).await;
+    let paused = inject(&rig, FaultType::Pause, 1).await;
     assert!(paused.witnessed, "{}", paused.why);
     assert_eq!((paused.before, paused.after), (Some(process), Some(process)));
     assert_eq!(paused.state_after, Some('T'));
@@ -72,10 +72,10 @@ async fn a_paused_node_stands_still_until_it_is_resumed() {
         1
     );
 
-    let resumed = inject(&rig, FaultKind::Resume, 1).await;
+    let resumed = inject(&rig, FaultType::Resume, 1).await;
     assert!(resumed.witnessed, "{}", resumed.why);
     assert_eq!(resumed.port.as_ref().unwrap().answered, Some(true));
-    assert!(!inject(&rig, FaultKind::Resume, 1).await.witnessed, "it was not paused");
+    assert!(!inject(&rig, FaultType::Resume, 1).await.witnessed, "it was not paused");
     let open = undo::pending(&journal).unwrap();
     assert!(
         open.iter().all(|e| matches!(e.action, undo::UndoAction::Started { .. }))
@@ -92,7 +92,7 @@ async fn a_restart_gives_a_new_process_on_the_same_port() {
         rig.event(|e| matches!(e.seen, Observation::NodeUp {})).await;
     }
     let (old, address) = (rig.process(3), rig.driver.address(NodeId(3)));
-    let restarted = inject(&rig, FaultKind::Restart, 3).await;
+    let restarted = inject(&rig, FaultType::Restart, 3).await;
     assert!(restarted.witnessed, "{}", restarted.why);
     assert_eq!(restarted.before, Some(old));
     assert_eq!(restarted.after, Some(rig.process(3)));
@@ -108,12 +108,12 @@ async fn a_restart_gives_a_new_process_on_the_same_port() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_ignores_sigterm_is_killed_and_all_can_be_hit_at_once() {
     let rig = formed(&["--ignore-term"]).await;
-    let stopped = inject(&rig, FaultKind::Stop, 1).await;
+    let stopped = inject(&rig, FaultType::Stop, 1).await;
     assert!(!stopped.witnessed && stopped.why.contains("became a kill"), "{}", stopped.why);
     assert_eq!(stopped.exit.unwrap().signal, Some(9));
-    inject(&rig, FaultKind::Start, 1).await;
+    inject(&rig, FaultType::Start, 1).await;
     let all = rig.cluster.resolve(Target::All, ("t", 0), 0).unwrap();
-    let results = rig.cluster.inject(FaultKind::Kill, &all).await;
+    let results = rig.cluster.inject(FaultType::Kill, &all).await;
     assert_eq!(results.iter().map(|(node, _)| *node).collect::<Vec<_>>(), all);
     for (node, witness) in results {
         assert!(witness.unwrap().witnessed, "{node}");
@@ -138,7 +138,7 @@ async fn behind_a_shell(on_term: &str, patience: Duration) -> (tempfile::TempDir
     };
     let nodes = LocalProcesses::new(context, [NodeId(1)]);
     nodes.arm().await.unwrap();
-    nodes.control(FaultKind::Start, NodeId(1), Some(&spec)).await.unwrap();
+    nodes.control(FaultType::Start, NodeId(1), Some(&spec)).await.unwrap();
     eventually("the server runs", || dir.path().join("server").exists()).await;
     (dir, nodes)
 }
@@ -146,7 +146,7 @@ async fn behind_a_shell(on_term: &str, patience: Duration) -> (tempfile::TempDir
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stop_waits_for_the_server_behind_a_shell() {
     let (dir, nodes) = behind_a_shell("sleep 0.5; touch flushed; exit", LONG).await;
-    let stopped = nodes.control(FaultKind::Stop, NodeId(1), None).await.unwrap();
+    let stopped = nodes.control(FaultType::Stop, NodeId(1), None).await.unwrap();
     assert!(stopped.witnessed && dir.path().join("flushed").exists(), "{}", stopped.why);
     nodes.shutdown().await;
 }
@@ -156,7 +156,7 @@ async fn a_stop_that_has_to_kill_the_server_behind_a_shell_says_so() {
     let (dir, nodes) = behind_a_shell("", Duration::from_millis(200)).await;
     let pid = std::fs::read_to_string(dir.path().join("server")).unwrap();
     let server = ProcessIdentity::of(pid.trim().parse().unwrap()).unwrap();
-    let stopped = nodes.control(FaultKind::Stop, NodeId(1), None).await.unwrap();
+    let stopped = nodes.control(FaultType::Stop, NodeId(1), None).await.unwrap();
     assert!(!stopped.witnessed && stopped.why.contains("became a kill"), "{}", stopped.why);
     assert!(!server.is_alive());
     nodes.shutdown().await;
@@ -171,7 +171,7 @@ async fn an_election_after_the_kill_of_a_leader_is_measured() {
     assert!(matches!(seen.seen, Observation::Leader(LeaderChange { epoch: Some(4), .. })));
     let victims = rig.cluster.resolve(Target::Leader, ("t", 0), 0).unwrap();
     assert_eq!(victims, [NodeId(1)]);
-    let witness = inject(&rig, FaultKind::Kill, 1).await;
+    let witness = inject(&rig, FaultType::Kill, 1).await;
     assert!(witness.peers.iter().all(|view| view.leads == Some(1)), "{witness:?}");
 
     rig.play(2, 3, 5, &[2, 3]);

@@ -3,7 +3,7 @@
 use crate::support::{LONG, Rig, eventually, fixture, parent};
 use perjury_cluster::drivers::testbed::{self, TestbedOptions};
 use perjury_cluster::{
-    Driver, DriverError, FaultKind, GuardCommand, NodeId, ProcessIdentity, ProcessSignal,
+    Driver, DriverError, FaultType, GuardCommand, NodeId, ProcessIdentity, ProcessSignal,
     RunContext, send, undo,
 };
 use std::process::Command;
@@ -29,7 +29,7 @@ async fn after_sigkill_of_the_parent_the_guard_ends_running_and_stopped_nodes() 
 async fn dropping_a_cluster_without_shutdown_ends_its_nodes() {
     let rig = Rig::new(&["--ignore-stdin", "--ignore-term"]);
     rig.cluster.form(LONG).await.unwrap();
-    let paused = rig.cluster.inject(FaultKind::Pause, &[NodeId(3)]).await;
+    let paused = rig.cluster.inject(FaultType::Pause, &[NodeId(3)]).await;
     assert!(paused[0].1.as_ref().unwrap().witnessed);
     let processes = rig.processes();
     drop(rig);
@@ -54,12 +54,12 @@ async fn a_panic_ends_the_nodes_too() {
 async fn shutdown_resumes_and_ends_all_can_be_repeated_and_is_final() {
     let rig = Rig::new(&[]);
     rig.cluster.form(LONG).await.unwrap();
-    rig.cluster.inject(FaultKind::Pause, &[NodeId(1)]).await.remove(0).1.unwrap();
+    rig.cluster.inject(FaultType::Pause, &[NodeId(1)]).await.remove(0).1.unwrap();
     let processes = rig.processes();
     tokio::join!(rig.cluster.shutdown(), rig.cluster.shutdown());
     rig.cluster.shutdown().await;
     assert!(!processes.iter().any(ProcessIdentity::is_alive));
-    let start = rig.driver.control(FaultKind::Start, NodeId(1)).await.unwrap_err();
+    let start = rig.driver.control(FaultType::Start, NodeId(1)).await.unwrap_err();
     assert!(matches!(start, DriverError::Closed | DriverError::NotPrepared), "{start}");
     assert!(matches!(rig.driver.prepare().await, Err(DriverError::Closed)));
     let journal = rig.dir.path().join("run").join(undo::FILE_NAME);
@@ -76,7 +76,7 @@ async fn children_of_a_wrapper_script_end_with_it() {
         options.nodes = 1;
     });
     rig.driver.prepare().await.unwrap();
-    rig.driver.control(FaultKind::Start, NodeId(1)).await.unwrap();
+    rig.driver.control(FaultType::Start, NodeId(1)).await.unwrap();
     eventually("the script names its child", || !rig.driver.log_tail(NodeId(1), 1).is_empty())
         .await;
     let line = rig.driver.log_tail(NodeId(1), 1).remove(0);
@@ -99,9 +99,9 @@ async fn without_a_guard_nothing_is_paused() {
     let context = RunContext::new(dir.path().to_path_buf(), Instant::now());
     let driver = testbed::driver(options(), context);
     driver.prepare().await.unwrap();
-    driver.control(FaultKind::Start, NodeId(1)).await.unwrap();
-    assert!(driver.supports(FaultKind::Pause).is_err());
-    let refused = driver.control(FaultKind::Pause, NodeId(1)).await.unwrap_err();
+    driver.control(FaultType::Start, NodeId(1)).await.unwrap();
+    assert!(driver.supports(FaultType::Pause).is_err());
+    let refused = driver.control(FaultType::Pause, NodeId(1)).await.unwrap_err();
     assert!(matches!(refused, DriverError::Unsupported { .. }), "{refused}");
     driver.shutdown().await;
 }

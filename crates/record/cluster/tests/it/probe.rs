@@ -2,7 +2,7 @@
 
 use crate::support::{LONG, Rig};
 use perjury_cluster::probe::{self, NewTopic, ProbeError};
-use perjury_cluster::{Driver, FaultKind, KafkaProbe, MetadataProbe, NodeId};
+use perjury_cluster::{Driver, FaultType, KafkaProbe, MetadataProbe, NodeId};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -59,7 +59,7 @@ async fn a_kept_connection_survives_the_restart_of_its_broker() {
     let probe = KafkaProbe::new(LONG);
     let address = rig.driver.address(NodeId(2)).unwrap();
     probe.metadata(&address).await.unwrap();
-    let restarted = rig.cluster.inject(FaultKind::Restart, &[NodeId(2)]).await;
+    let restarted = rig.cluster.inject(FaultType::Restart, &[NodeId(2)]).await;
     assert!(restarted[0].1.as_ref().unwrap().witnessed);
     assert_eq!(probe.metadata(&address).await.unwrap().brokers.len(), 3);
     rig.cluster.shutdown().await;

@@ -1,7 +1,7 @@
 //! The workload `protocol`. It needs no client library, and the crate `perjury-explorer` records it in place of the usual phases.
 
 use super::{Clients, Description};
-use crate::plan::{Action, FaultKind, WorkerPlan};
+use crate::plan::{Action, FaultType, WorkerPlan};
 use perjury_report::promise::Promise;
 
 pub(super) const DESCRIPTION: Description = Description {
@@ -24,7 +24,7 @@ pub(super) const DESCRIPTION: Description = Description {
 
 fn check(plan: &WorkerPlan) -> Result<(), &'static str> {
     let is_restart =
-        |action: &Action| [FaultKind::Kill, FaultKind::Stop].map(Action::from).contains(action);
+        |action: &Action| [FaultType::Kill, FaultType::Stop].map(Action::from).contains(action);
     if !plan.nemesis.iter().all(is_restart) {
         Err(
             "the workload protocol restarts brokers as one of its steps, and takes no other fault: use --faults kill, stop or none",

@@ -324,10 +324,10 @@ fn a_lost_answer_says_nothing_about_durability_and_kills_nothing_about_late_requ
 
 #[test]
 fn committed_offsets_are_kept_only_if_their_coordinator_was_killed() {
-    use perjury_worker::plan::{FaultKind, Target};
+    use perjury_worker::plan::Target;
     let after = |target| {
         let (audit, _) = played("workload = 'group'", 1, &survey(), |_, outcome| {
-            outcome.struck = vec![Strike::plain(FaultKind::Kill, target)];
+            outcome.struck = vec![Strike::plain(FaultType::Kill, target)];
         });
         standing(&scorecard(audit), Promise::CommittedOffsets)
     };

@@ -12,7 +12,7 @@ use crate::drivers::command::{self, Action, CommandLayout, ExternalNode};
 use crate::drivers::containers::{Containers, Selection};
 use crate::error::about;
 use crate::events::{EventBus, Observation};
-use crate::fault::{FaultDomain, FaultKind, FaultObservation};
+use crate::fault::{FaultDomain, FaultObservation, FaultType};
 use crate::identity::ProcessIdentity;
 use crate::local::RunContext;
 use crate::logs::LogCapture;
@@ -194,8 +194,8 @@ impl ExternalDriver {
         self.context.events.clock().now_ns()
     }
 
-    async fn inject(&self, fault: FaultKind, node: &ExternalNode) -> Result<(), DriverError> {
-        if fault == FaultKind::Start
+    async fn inject(&self, fault: FaultType, node: &ExternalNode) -> Result<(), DriverError> {
+        if fault == FaultType::Start
             && self.containers.is_none()
             && node.commands.has_only(&[Action::Logs])
         {
@@ -210,7 +210,7 @@ impl ExternalDriver {
     /// Does something to a node's container, or runs its command for that.
     async fn act(
         &self,
-        fault: FaultKind,
+        fault: FaultType,
         node: &ExternalNode,
         action: Action,
     ) -> Result<(), DriverError> {
@@ -286,8 +286,8 @@ fn journal(context: &RunContext) -> std::io::Result<Arc<UndoJournal>> {
 }
 
 /// Whether the node's answers before and after show the fault.
-fn judge(fault: FaultKind, address: &str, before: bool, after: bool) -> (bool, String) {
-    let takes_down = matches!(fault, FaultKind::Stop | FaultKind::Kill | FaultKind::Pause);
+fn judge(fault: FaultType, address: &str, before: bool, after: bool) -> (bool, String) {
+    let takes_down = matches!(fault, FaultType::Stop | FaultType::Kill | FaultType::Pause);
     match (takes_down, before, after) {
         (true, true, false) => (true, format!("{address} answered before, but no longer does")),
         (true, false, _) => (false, format!("{address} did not answer before either")),
@@ -340,7 +340,7 @@ impl Driver for ExternalDriver {
         false
     }
 
-    fn supports(&self, fault: FaultKind) -> Result<(), String> {
+    fn supports(&self, fault: FaultType) -> Result<(), String> {
         // These touch nothing but the run's own connections.
         if fault.domain() == FaultDomain::Frames {
             return self.context.placement.supports(fault, false);
@@ -391,7 +391,7 @@ impl Driver for ExternalDriver {
     }
 
     /// Injects a fault and looks from the outside whether it had its effect.
-    async fn control(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError> {
+    async fn control(&self, fault: FaultType, node: NodeId) -> Result<FaultWitness, DriverError> {
         let address = self.node(node)?.address.clone();
         let mut witness = FaultWitness::new(fault, node, self.now());
         let (port, before) = self.port(&address).await;
@@ -399,16 +399,16 @@ impl Driver for ExternalDriver {
             self.was_down
                 .lock()
                 .entry(node)
-                .or_insert(fault == FaultKind::Start && port == PortState::Refused);
+                .or_insert(fault == FaultType::Start && port == PortState::Refused);
         }
-        if fault == FaultKind::Start && before {
+        if fault == FaultType::Start && before {
             self.runs(node);
             witness.why = format!("{address} answered before anything was done");
             return Ok(witness);
         }
         witness.signal_ns = Some(self.now());
         self.inject(fault, self.node(node)?).await?;
-        if let (FaultKind::Stop | FaultKind::Restart, Some(all)) = (fault, &self.containers) {
+        if let (FaultType::Stop | FaultType::Restart, Some(all)) = (fault, &self.containers) {
             witness.was_killed = before && all.was_killed(node).await;
         }
         let ended = || {
@@ -416,17 +416,17 @@ impl Driver for ExternalDriver {
                 .events
                 .emit(Some(node), Observation::NodeDown { process: None, exit: None })
         };
-        if fault == FaultKind::Restart {
+        if fault == FaultType::Restart {
             ended();
-            self.inject(FaultKind::Start, self.node(node)?).await?;
+            self.inject(FaultType::Start, self.node(node)?).await?;
         }
-        if matches!(fault, FaultKind::Start | FaultKind::Restart) {
+        if matches!(fault, FaultType::Start | FaultType::Restart) {
             self.runs(node);
         }
-        let wanted = !matches!(fault, FaultKind::Stop | FaultKind::Kill | FaultKind::Pause);
+        let wanted = !matches!(fault, FaultType::Stop | FaultType::Kill | FaultType::Pause);
         let (state, answers) = self.wait_for(&address, wanted).await;
         (witness.witnessed, witness.why) = judge(fault, &address, before, answers);
-        if witness.witnessed && matches!(fault, FaultKind::Kill | FaultKind::Stop) {
+        if witness.witnessed && matches!(fault, FaultType::Kill | FaultType::Stop) {
             ended();
         }
         let (at_ns, answered) = (self.now(), Some(answers));
@@ -435,7 +435,7 @@ impl Driver for ExternalDriver {
     }
 
     /// Cuts a node off, and polls until it no longer responds or the others have dropped it.
-    async fn cut_off(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError> {
+    async fn cut_off(&self, fault: FaultType, node: NodeId) -> Result<FaultWitness, DriverError> {
         let known = self.node(node)?;
         let mut witness = FaultWitness::new(fault, node, self.now());
         let before = self.given_up(known).await;
@@ -459,7 +459,7 @@ impl Driver for ExternalDriver {
     }
 
     /// Heals a partition of a node, and looks whether it answers.
-    async fn reconnect(&self, fault: FaultKind, node: NodeId) -> Result<FaultWitness, DriverError> {
+    async fn reconnect(&self, fault: FaultType, node: NodeId) -> Result<FaultWitness, DriverError> {
         let known = self.node(node)?;
         let mut witness = FaultWitness::new(fault, node, self.now());
         self.act(fault, known, Action::Heal).await?;
