@@ -40,15 +40,17 @@ pub(crate) struct ReadingArgs {
 impl ReadingArgs {
     /// How to read for a check with these options.
     pub(crate) fn reading(&self, options: &Options) -> Reading {
-        let mut reading = Reading::in_format(self.format);
-        reading.patterns.clone_from(&self.pattern);
-        reading.columns.clone_from(&self.column);
-        reading.roles.clone_from(&self.role);
-        reading.threads = perjury_formats::cores();
-        reading.time_unit = self.time_unit;
-        reading.sub_via.clone_from(&options.sub_via);
-        reading.whole_values = options.assumed().get(&Claim::WholeValues) == Some(&true);
-        reading
+        Reading {
+            format: self.format,
+            named: Vec::new(),
+            patterns: self.pattern.clone(),
+            columns: self.column.clone(),
+            roles: self.role.clone(),
+            sub_via: options.sub_via.clone(),
+            whole_values: options.assumed.get(&Claim::WholeValues) == Some(&true),
+            time_unit: self.time_unit,
+            threads: perjury_formats::cores(),
+        }
     }
 }
 
@@ -98,13 +100,16 @@ impl SidesArgs {
             own.as_deref().or(self.id.as_deref()).map(Id::from).unwrap_or_default()
         };
         let has = |promise: Promise| self.promise.contains(&promise);
-        let mut promised = Sides::default();
         // Order alone says nothing of delivery, so the default stands.
-        promised.at_least_once =
-            !has(Promise::AtMostOnce) || has(Promise::AtLeastOnce) || has(Promise::ExactlyOnce);
-        promised.at_most_once =
-            !has(Promise::AtLeastOnce) || has(Promise::AtMostOnce) || has(Promise::ExactlyOnce);
-        promised.order = has(Promise::Order);
+        let promised = Sides {
+            at_least_once: !has(Promise::AtMostOnce)
+                || has(Promise::AtLeastOnce)
+                || has(Promise::ExactlyOnce),
+            at_most_once: !has(Promise::AtLeastOnce)
+                || has(Promise::AtMostOnce)
+                || has(Promise::ExactlyOnce),
+            order: has(Promise::Order),
+        };
         let sides = [(&self.sent[..], &id(&self.sent_id)), (&received[..], &id(&self.received_id))];
         let promised = (!self.promise.is_empty()).then_some(promised);
         let history = perjury_formats::read_sides(sides, promised, reading, &std::env::temp_dir());

@@ -27,7 +27,7 @@ pub enum Object {
 /// The claim that registers began at 0 goes before both.
 fn meaning(history: &History, model: ModelName, claims: Claims) -> linearizable::Options {
     let (initial, failed_cas) = match formats::source(history) {
-        Some(formats::Format::EtcdLog) => (Initial::Nil, FailedCas::Differs),
+        Some(formats::FileFormat::EtcdLog) => (Initial::Nil, FailedCas::Differs),
         _ => (Initial::Infer, FailedCas::Nothing),
     };
     let is_zeroed = claims.has(Claim::ZeroedRegisters)
@@ -197,10 +197,8 @@ fn example(history: &History, object: &ObjectOutcome, violation: &Violation) -> 
     Example {
         sentence,
         key: object.key.as_ref().map(ToString::to_string),
-        offset: None,
-        value: None,
         ops: refs.map(|op| op.ret.unwrap_or(op.invoke)).collect(),
-        fault: None,
         more,
+        ..Example::default()
     }
 }

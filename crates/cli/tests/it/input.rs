@@ -80,6 +80,15 @@ fn bad_arguments_end_with_254_and_name_what_works() {
 }
 
 #[test]
+fn a_removed_option_is_refused() {
+    for (command, option) in [("runs", "--json"), ("run", "--formation-limit=7s")] {
+        let output = perjury(&[command, option, "--store", "/nowhere", "--help"]);
+        assert_eq!(output.status.code(), Some(254), "{option}");
+        assert!(stderr(&output).contains("unexpected argument"), "{}", stderr(&output));
+    }
+}
+
+#[test]
 fn help_and_version_go_to_stdout_and_succeed() {
     for args in [["--help"], ["--version"]] {
         let output = perjury(&args);
@@ -109,7 +118,7 @@ fn a_dry_run_fails_on_the_files_that_would_stop_the_run() {
         &["--known"],
     ] {
         let words =
-            [&["run", "--store", &store, "--network", "host"][..], names, &[missing.as_str()]]
+            [&["run", "--store", &store, "--network", "direct"][..], names, &[missing.as_str()]]
                 .concat();
         let (real, dry) = (perjury(&words), perjury(&[&words[..], &["--dry-run"]].concat()));
         let said = stderr(&dry);

@@ -1,6 +1,5 @@
 //! The kinds of faults and their possible effects on a cluster.
 
-pub use crate::closed::FaultKind;
 use crate::fault_cost::{
     CUTS_OFF, DataLoss, FaultCost, KILLS, NOTHING, ProcessEffect, RESTARTS, STOPS,
 };
@@ -25,7 +24,6 @@ use strum::VariantArray;
     strum::VariantArray,
 )]
 #[serde(into = "&'static str", try_from = "String")]
-#[non_exhaustive]
 pub enum FaultType {
     /// Starts the process of a stopped broker.
     Start,

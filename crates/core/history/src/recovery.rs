@@ -1,11 +1,9 @@
 //! The row that says whether everything worked again after the last fault. It holds what the recorder saw, and no judgement.
 
-use crate::{History, Process};
+use crate::note::{ClusterNote, Observation};
+use crate::{History, Note};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-/// The function of the row. Its process is the cluster.
-pub const FUNCTION: &str = "recovery";
 
 /// How often the control must have read during a stall, to show that the cluster worked. It tries about twice a second.
 pub const CONTROL_READS_MIN: u64 = 10;
@@ -13,7 +11,6 @@ pub const CONTROL_READS_MIN: u64 = 10;
 /// What the tested clients and the replicas did once all faults were healed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Recovery {
     /// For how many milliseconds the configured timeouts may hold up a client that works.
     pub timeouts_ms: u64,
@@ -26,7 +23,6 @@ pub struct Recovery {
 /// What has to work again.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Task {
     /// A producer gets a write acknowledged, or a transaction committed.
     #[default]
@@ -48,7 +44,6 @@ pub enum Task {
 /// A task that made no progress.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Stall {
     /// Which one.
     pub task: Task,
@@ -96,7 +91,6 @@ pub struct Stall {
 /// The attempts of the control client, which is a new client of librdkafka that works beside a stuck client.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct ControlWork {
     /// When each successful attempt ended, in nanoseconds of the history.
     pub successes: Vec<i64>,
@@ -122,7 +116,6 @@ pub struct Requests {
 /// How a broker replied to a request.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Reply {
     /// The response had no error. For a Fetch, it had records of a partition in which the client was stuck.
     Served,
@@ -140,8 +133,9 @@ impl Recovery {
     /// That of this row, if it is one.
     #[must_use]
     pub fn at(history: &History, row: usize) -> Option<Recovery> {
-        let is_one =
-            history.process(row) == Some(Process::Cluster) && history.f(row).as_str() == FUNCTION;
-        Recovery::deserialize(history.json(row).filter(|_| is_one)?).ok()
+        match history.note(row)? {
+            Note::Cluster(ClusterNote { seen: Observation::Recovery(one), .. }) => Some(one),
+            _ => None,
+        }
     }
 }

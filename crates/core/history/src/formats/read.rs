@@ -2,7 +2,7 @@
 
 use super::accounts::{Counted, short_names};
 use super::times::{Convention, Fractions, TIME_UNIT};
-use super::{BYTE_ORDER_MARK, FileFormat, Format, Reading, SOURCE, TimeUnit, recognise};
+use super::{BYTE_ORDER_MARK, FileFormat, Reading, SOURCE, TimeUnit, detect};
 use super::{
     arrange, elle_json, etcd_report, intervals, kafka_tools, stated_model, text_log, txn_text,
     unnamed,
@@ -21,20 +21,6 @@ use std::io::BufRead;
 /// Files, each with its name for messages. Their buffers should be large: a format is recognised by what the first read returns.
 pub type Sources<'a> = [(&'a str, &'a mut dyn BufRead)];
 
-/// Reads the named logs of several clients as one history. They may come from Kafka clients, from etcd's robustness tests, or from
-/// any client that records operations as Jepsen does. In all other formats, each file is a separate history.
-///
-/// # Errors
-/// Reports the file, line and column of the first error, or that a source is not such a client log.
-pub fn read_logs(
-    sources: &mut [(&str, &mut dyn BufRead)],
-    options: &ReadOptions,
-) -> Result<History, ReadError> {
-    let mut sources: Vec<_> =
-        sources.iter_mut().map(|(name, source)| (*name, &mut **source as _)).collect();
-    Ok(several(&mut sources, &Reading::default(), options)?.history)
-}
-
 /// A history, and what its files were taken for.
 struct Read {
     history: History,
@@ -42,7 +28,8 @@ struct Read {
     time_unit: Option<TimeUnit>,
 }
 
-/// Reads one history, or the logs of several clients as one, in the way that the user describes. A `jepsen.log` after the history of its
+/// Reads one history, or the logs of several clients as one, in the way that the user describes. The logs may come from Kafka clients,
+/// from etcd's robustness tests, or from any client that records operations as Jepsen does. A `jepsen.log` after the history of its
 /// run only adds the consistency models that it states.
 ///
 /// # Errors
@@ -64,7 +51,7 @@ pub fn read_files(
     if let [(name, source)] = sources
         && let first = source.fill_buf().unwrap_or_default()
         && (reading.named.is_empty()
-            || reading.given_format().or_else(|| recognise(first, "")) == Some(FileFormat::Jsonl)
+            || reading.format.or_else(|| detect(first, "")) == Some(FileFormat::Jsonl)
             || first.starts_with(b";; perjury"))
     {
         return Ok(one(&mut **source, name, reading, options)?.history);
@@ -119,7 +106,7 @@ fn several(
     {
         let error = |kind| ReadError { name: (*name).into(), line: 1, column: 1, kind };
         let first = source.fill_buf().map_err(|e| error(ReadErrorKind::Io(e)))?;
-        match recognise(first, "") {
+        match detect(first, "") {
             Some(FileFormat::EtcdReport) if at == 0 => format = FileFormat::EtcdReport,
             Some(own) if own == format => {}
             // Objects of other programs, such as the report of a test that keeps the logs of its clients.
@@ -133,7 +120,7 @@ fn several(
             source.consume(BYTE_ORDER_MARK.len());
         }
     }
-    reading.applies_to(format, sources.first().map_or("", |(name, _)| name))?;
+    reading.fits(format, sources.first().map_or("", |(name, _)| name))?;
     let history = match format {
         FileFormat::EtcdReport => etcd_report::read(sources, options)?,
         _ => kafka_tools::read(sources, reading, options)?,
@@ -143,7 +130,7 @@ fn several(
 
 /// Whether a text holds operations as Jepsen records them.
 fn is_recorded(text: &[u8]) -> bool {
-    matches!(recognise(text, ""), Some(FileFormat::ElleJson | FileFormat::JepsenEdn))
+    matches!(detect(text, ""), Some(FileFormat::ElleJson | FileFormat::JepsenEdn))
         && has_operations(text)
 }
 
@@ -200,7 +187,7 @@ fn has_operations(text: &[u8]) -> bool {
 pub fn read_any(
     source: impl BufRead,
     name: &str,
-    format: Option<Format>,
+    format: Option<FileFormat>,
 ) -> Result<History, ReadError> {
     read_with(source, name, format, &ReadOptions::default())
 }
@@ -212,7 +199,7 @@ pub fn read_any(
 pub fn read_with(
     mut source: impl BufRead,
     name: &str,
-    format: Option<Format>,
+    format: Option<FileFormat>,
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
     Ok(one(&mut source, name, &format.into(), options)?.history)
@@ -220,8 +207,8 @@ pub fn read_with(
 
 /// The format of a file. What is no history and may show records goes to the reader of printed files, which suggests a pattern.
 fn format_of(first: &[u8], name: &str, reading: &Reading) -> Option<FileFormat> {
-    let by_content = recognise(first, "");
-    let format = by_content.or_else(|| recognise(first, name));
+    let by_content = detect(first, "");
+    let format = by_content.or_else(|| detect(first, name));
     let is_jepsens = memchr::memmem::find(first, b"jepsen").is_some();
     let is_printed = match by_content {
         Some(FileFormat::ElleJson) if reading.is_of_printed() => true,
@@ -256,10 +243,10 @@ fn one(
     if first.is_empty() {
         return Err(error(ReadErrorKind::Empty));
     }
-    let Some(format) = reading.given_format().or_else(|| format_of(first, name, reading)) else {
+    let Some(format) = reading.format.or_else(|| format_of(first, name, reading)) else {
         return Err(unrecognised(first, name));
     };
-    reading.applies_to(format, name)?;
+    reading.fits(format, name)?;
     let preamble = if format == FileFormat::JepsenLog { first.to_vec() } else { Vec::new() };
     let is_spread = jsonl::is_spread(first);
     if first.starts_with(BYTE_ORDER_MARK) {

@@ -17,13 +17,11 @@ pub use producer::Producer;
 pub use read_back::ReadBack;
 pub use transactions::Transactions;
 
-use crate::recorder::{Draft, RecorderError};
+use crate::recorder::Draft;
 use crate::session::{Role, Session, SessionError, Shared};
 use perjury_cluster::probe::{Connection, ProbeError};
-use perjury_history::note::Observed;
+use perjury_history::note::Observation;
 use perjury_history::recovery::{Recovery, Stall, Task};
-use perjury_history::watch::WatchNote;
-use perjury_history::{F, Kind, Payload};
 use rdkafka::util::current_time_millis;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -81,33 +79,19 @@ pub async fn any_broker(shared: &Shared) -> Result<Connection, ProbeError> {
     connected
 }
 
-/// Records what a watch has observed.
-///
-/// # Errors
-/// When that cannot be recorded.
-pub fn note(shared: &Shared, seen: WatchNote) -> Result<(), RecorderError> {
-    let (process, f, value) = Observed { at: None, node: None, seen }.into_row();
-    let row = Draft::new(process, Kind::Info, F::parse(&f), Payload::Json(value));
-    shared.recorder.record(row).map(drop)
-}
-
 /// Records what did not work at the end of a watch, which may be nothing.
 ///
 /// # Errors
 /// When that cannot be recorded.
 pub fn record_stalls(shared: &Shared, stalls: Vec<Stall>) -> Result<(), SessionError> {
-    let mut recovery = Recovery::default();
-    recovery.stalls = stalls;
-    crate::recovery::record(shared, recovery, 0)
+    crate::recovery::record(shared, Recovery { stalls, ..Recovery::default() }, 0)
 }
 
 /// A task that has not succeeded from this time of the history until now.
 #[must_use]
 pub fn stall(shared: &Shared, task: Task, since: i64, keys: Vec<String>) -> Stall {
-    let mut stall = Stall::default();
-    (stall.task, stall.keys, stall.has_worked) = (task, keys, true);
-    (stall.since, stall.until) = (since, shared.recorder.now());
-    stall
+    let until = shared.recorder.now();
+    Stall { task, keys, has_worked: true, since, until, ..Stall::default() }
 }
 
 /// Reads the records as they come, until `stop` is cancelled.
@@ -138,13 +122,10 @@ pub async fn follow(
         let (polled, records) = session.poll_and_keep(PAUSE, usize::MAX).await?;
         if !has_seen_foreign && records.values().flatten().any(crate::foreign::is_foreign) {
             has_seen_foreign = true;
-            note(
-                &shared,
-                WatchNote::NotWatched {
-                    what: "the records that another producer wrote to the topic".into(),
-                    why: "Perjury stores only their offsets and sizes".into(),
-                },
-            )?;
+            shared.recorder.record(Draft::note(Observation::NotWatched {
+                what: "the records that another producer wrote to the topic".into(),
+                why: "Perjury stores only their offsets and sizes".into(),
+            }))?;
         }
         let now = current_time_millis();
         for (partition, records) in records {
