@@ -1,12 +1,11 @@
-//! The zip container: written deterministically, and read so strictly that every byte is accounted for.
+//! The zip container: written deterministically, and read within limits.
 //!
 //! A zip file stores most metadata twice (before each member and in the directory at its end) and can hide unwanted data:
-//! comments, extra fields, gaps, members in only one of the two lists. So the reader writes the file again and requires
-//! identical bytes. This detects a flipped byte anywhere in the file and identifies its member.
+//! comments, extra fields, gaps, members in only one of the two lists. The manifest's hashes do not cover that, so
+//! [`check_form`] writes the file again and requires identical bytes.
 
 use crate::error::EvidenceError;
-use flate2::{Decompress, FlushDecompress, Status};
-use std::io::{Cursor, Read, Write};
+use std::io::{Cursor, Read, Seek, Write};
 use zip::read::ZipFile;
 use zip::result::ZipError;
 use zip::write::SimpleFileOptions;
@@ -34,16 +33,14 @@ const REGULAR_FILE: u32 = 0o100_000;
 pub(crate) struct Member {
     /// Its name: plain parts joined by slashes.
     pub(crate) name: String,
+    /// Its position in the zip directory.
+    index: usize,
     /// Where its local header begins in the file.
-    pub(crate) start: usize,
-    /// Where its packed content begins.
-    pub(crate) data: usize,
+    start: usize,
     /// Where its packed content ends.
-    pub(crate) end: usize,
+    end: usize,
     /// The size of its content.
-    pub(crate) bytes: usize,
-    is_packed: bool,
-    crc: u32,
+    bytes: u64,
 }
 
 /// What is wrong with a zip file, and in which member.
@@ -118,11 +115,20 @@ fn add(
     zip.write_all(bytes).map_err(|e| failed(name)(ZipError::Io(e)))
 }
 
-/// The members in file order. Every byte outside their packed contents has been checked.
+/// The members of a file as Perjury writes it. Every byte outside their packed contents has been checked.
 ///
 /// # Errors
 /// The first [`Flaw`]: what is not as the writer writes it, or larger than the limits.
 pub(crate) fn members(file: &[u8]) -> Result<Vec<Member>, Flaw> {
+    let (mut zip, found) = open(file)?;
+    check_form(file, &mut zip, &found).map(|()| found)
+}
+
+/// The archive and its members in file order. Another tool may have packed them, perhaps with the folder around them.
+///
+/// # Errors
+/// The first [`Flaw`] in their names, places and sizes.
+pub(crate) fn open(file: &[u8]) -> Result<(ZipArchive<impl Read + Seek>, Vec<Member>), Flaw> {
     if file.len() as u64 > BUNDLE_BYTES_MAX {
         return flaw(DIRECTORY, format!("the file is larger than {BUNDLE_BYTES_MAX} bytes"));
     }
@@ -132,67 +138,65 @@ pub(crate) fn members(file: &[u8]) -> Result<Vec<Member>, Flaw> {
     if count > MEMBERS_MAX {
         return flaw(DIRECTORY, format!("{count} members; a bundle has at most {MEMBERS_MAX}"));
     }
-    let mut found: Vec<Member> = Vec::with_capacity(count);
-    let mut again = ZipWriter::new(Cursor::new(Vec::with_capacity(file.len())));
-    let mut total = 0;
-    for n in 0..count {
-        let label = format!("{DIRECTORY}, entry {}", n + 1);
-        let name = zip.name_for_index(n).and_then(Result::ok).unwrap_or_default();
-        let name = checked_name(&name, &label)?;
-        let entry = zip.by_index_raw(n).or_else(|_| flaw(&name, "its own header is damaged"))?;
-        let member = Member::of(&entry, name, found.last().map_or(0, |m| m.end), file.len())?;
-        total += member.bytes as u64;
+    let paths = zip.file_names().map(|path| path.unwrap_or_default().into_owned()).enumerate();
+    let paths: Vec<(usize, String)> =
+        paths.filter(|(_, path)| !path.ends_with('/') && !path.starts_with("__MACOSX/")).collect();
+    let highest = paths.iter().map(|(_, path)| path).min_by_key(|path| path.matches('/').count());
+    let folder = highest.and_then(|path| Some(&path[..=path.rfind('/')?]));
+    // A folder that leads elsewhere stays in the names, which are then refused.
+    let folder = folder.filter(|it| !it.contains("..") && !it.starts_with('/')).unwrap_or_default();
+    let (mut found, mut total) = (Vec::<Member>::new(), 0);
+    for (index, path) in &paths {
+        let label = format!("{DIRECTORY}, entry {}", index + 1);
+        let Some(name) = path.strip_prefix(folder) else {
+            return flaw(&label, "it is outside the folder of the other members");
+        };
+        let member = Member::of(file, &mut zip, *index, checked_name(name, &label)?)?;
+        // Members that do not overlap are together no larger than the file.
+        if let Some(last) = found.last().filter(|last| last.end > member.start) {
+            return flaw(&last.name, "it does not end before the next member begins");
+        }
+        total += member.bytes;
         if total > TOTAL_BYTES_MAX {
-            let what = format!("the members unpack to more than {TOTAL_BYTES_MAX} bytes");
-            return flaw(&member.name, what);
+            return flaw(name, format!("the members unpack to more than {TOTAL_BYTES_MAX} bytes"));
+        }
+        found.push(member);
+    }
+    Ok((zip, found))
+}
+
+/// Whether two members have the same name. The archive shows only one of them, and other tools may unpack the other.
+pub(crate) fn has_duplicates(file: &[u8], zip: &ZipArchive<impl Read + Seek>) -> bool {
+    let directory = file.get(size(zip.central_directory_start())..).unwrap_or_default();
+    directory.windows(4).filter(|bytes| bytes == b"PK\x01\x02").count() != zip.len()
+}
+
+/// Checks that the file holds nothing but these members, as Perjury writes them.
+///
+/// # Errors
+/// The first [`Flaw`].
+pub(crate) fn check_form(
+    file: &[u8],
+    zip: &mut ZipArchive<impl Read + Seek>,
+    found: &[Member],
+) -> Result<(), Flaw> {
+    let mut again = ZipWriter::new(Cursor::new(Vec::with_capacity(file.len())));
+    for Member { name, index, .. } in found {
+        let entry = zip.by_index_raw(*index).or_else(|why| flaw(name, why.to_string()))?;
+        if !has_usual_attributes(&entry) || entry.name_raw() != name.as_bytes() {
+            return flaw(name, "it has a folder, flags or a comment that perjury does not write");
         }
         let copied = again.raw_copy_file_touch(entry, DateTime::default(), Some(MODE));
-        copied.or_else(|why| flaw(&member.name, why.to_string()))?;
-        found.push(member);
+        copied.or_else(|why| flaw(name, why.to_string()))?;
     }
     let again = again.finish().or_else(|why| flaw(DIRECTORY, why.to_string()))?.into_inner();
     if again == file {
-        return Ok(found);
+        return Ok(());
     }
     match found.iter().find(|m| again.get(m.start..m.end) != Some(m.packed(file))) {
-        Some(m) => flaw(&m.name, "its own header contradicts the zip directory"),
+        Some(m) => flaw(&m.name, "its own header or its place contradicts the zip directory"),
         None => flaw(DIRECTORY, "it is not as perjury writes it, or other bytes surround it"),
     }
-}
-
-/// The members of a file that another tool has packed, perhaps with the folder around them. The bytes between them are not checked.
-pub(crate) fn members_of_any(file: &[u8]) -> Option<Vec<Member>> {
-    let mut zip =
-        perjury_formats::open_zip(Cursor::new(file)).ok().filter(|zip| zip.len() <= MEMBERS_MAX)?;
-    let is_file = |name: &str| !name.ends_with('/') && !name.starts_with("__MACOSX/");
-    let highest = zip
-        .file_names()
-        .flatten()
-        .filter(|name| is_file(name))
-        .min_by_key(|name| name.matches('/').count())?;
-    let folder = highest[..highest.rfind('/').map_or(0, |at| at + 1)].to_owned();
-    let mut found: Vec<Member> = Vec::new();
-    for n in 0..zip.len() {
-        let entry = zip.by_index_raw(n).ok()?;
-        let path = entry.name().ok()?;
-        if !is_file(&path) {
-            continue;
-        }
-        let name = checked_name(path.strip_prefix(&folder)?, DIRECTORY).ok()?;
-        let member = Member::at(&entry, name, file.len()).ok()?;
-        let has_its_name = member.packed(file).get(HEADER_BYTES..)?.starts_with(entry.name_raw());
-        let is_apart = found.last().is_none_or(|last| last.end <= member.start);
-        found.push((has_its_name && is_apart).then_some(member)?);
-    }
-    // The directory shows only one of two members with the same name, and other tools may unpack the other.
-    let directory = file.get(usize::try_from(zip.central_directory_start()).ok()?..)?;
-    let entries = directory.windows(4).filter(|bytes| bytes == b"PK\x01\x02").count();
-    let total: u64 = found.iter().map(|one| one.bytes as u64).sum();
-    (entries == zip.len()
-        && total <= TOTAL_BYTES_MAX
-        && !folder.contains("..")
-        && !folder.starts_with('/'))
-    .then_some(found)
 }
 
 /// A name whose parts are plain: it cannot lead out of the folder into which a stranger unpacks the bundle.
@@ -212,6 +216,7 @@ fn checked_name(name: &str, label: &str) -> Result<String, Flaw> {
 /// Writing an entry again copies these, so comparing the bytes does not check them.
 fn has_usual_attributes(entry: &ZipFile<'_, impl Read>) -> bool {
     entry.system() == System::Unix
+        && [CompressionMethod::Deflated, CompressionMethod::Stored].contains(&entry.compression())
         && entry.external_attributes() == (REGULAR_FILE | MODE) << 16
         && entry.flags().as_u16() == 0
         && entry.comment_raw().is_empty()
@@ -223,49 +228,28 @@ fn size(bytes: u64) -> usize {
 }
 
 impl Member {
-    /// The member of this entry, which has to begin at `start` in a file of this length. Members cannot overlap then, and
-    /// all together are no larger than the file.
     fn of(
-        entry: &ZipFile<'_, impl Read>,
+        file: &[u8],
+        zip: &mut ZipArchive<impl Read + Seek>,
+        index: usize,
         name: String,
-        start: usize,
-        length: usize,
     ) -> Result<Member, Flaw> {
-        if !has_usual_attributes(entry) {
-            return flaw(
-                &name,
-                "it has attributes, flags or a comment that perjury does not write",
-            );
-        }
-        if size(entry.header_start()) != start {
-            return flaw(&name, "it does not begin where the member before it ends");
-        }
-        if entry.data_start().map(size) != Some(start + HEADER_BYTES + name.len()) {
-            return flaw(&name, "its own header is longer or shorter than its name requires");
-        }
-        Member::at(entry, name, length)
-    }
-
-    /// The member of this entry, wherever it begins.
-    fn at(entry: &ZipFile<'_, impl Read>, name: String, length: usize) -> Result<Member, Flaw> {
-        let Some(data) = entry.data_start().map(size) else {
-            return flaw(&name, "its own header is damaged");
-        };
-        let start = size(entry.header_start());
-        let end = data.saturating_add(size(entry.compressed_size()));
-        if end > length {
+        let entry =
+            zip.by_index_raw(index).or_else(|_| flaw(&name, "its own header is damaged"))?;
+        let (start, bytes) = (size(entry.header_start()), entry.size());
+        let data = entry.data_start().unwrap_or(u64::MAX);
+        let end = size(data.saturating_add(entry.compressed_size()));
+        let Some(named) = file.get(start.saturating_add(HEADER_BYTES)..end) else {
             return flaw(&name, "its content goes beyond the end of the file");
+        };
+        if !named.starts_with(entry.name_raw()) {
+            return flaw(&name, "its own header has another name than the zip directory");
         }
-        let bytes = entry.size();
         if bytes > MEMBER_BYTES_MAX {
             let what = format!("it unpacks to {bytes} bytes; the limit is {MEMBER_BYTES_MAX}");
             return flaw(&name, what);
         }
-        let is_packed = entry.compression() == CompressionMethod::Deflated;
-        if !is_packed && entry.compression() != CompressionMethod::Stored {
-            return flaw(&name, "it is compressed by a method that perjury does not use");
-        }
-        Ok(Member { name, start, data, end, bytes: size(bytes), is_packed, crc: entry.crc32() })
+        Ok(Member { name, index, start, end, bytes })
     }
 
     /// Its header and packed content, as stored in the file.
@@ -277,29 +261,15 @@ impl Member {
     ///
     /// # Errors
     /// A [`Flaw`] when it does not unpack to that.
-    pub(crate) fn content(&self, file: &[u8]) -> Result<Vec<u8>, Flaw> {
-        let packed = &file[self.data..self.end];
-        let content =
-            if self.is_packed { inflate(packed, self.bytes) } else { Some(packed.to_vec()) };
-        let Some(content) = content else {
-            return flaw(&self.name, "its compressed content is damaged");
-        };
-        if content.len() != self.bytes || crc32fast::hash(&content) != self.crc {
-            return flaw(&self.name, "its content does not match its checksum");
+    pub(crate) fn content(&self, zip: &mut ZipArchive<impl Read + Seek>) -> Result<Vec<u8>, Flaw> {
+        let entry = zip.by_index(self.index).or_else(|why| flaw(&self.name, why.to_string()))?;
+        let mut content = Vec::new();
+        // The checksum is compared at the end, which one more byte reaches.
+        match entry.take(self.bytes + 1).read_to_end(&mut content) {
+            Ok(read) if read as u64 == self.bytes => Ok(content),
+            _ => flaw(&self.name, "its content does not match its size or its checksum"),
         }
-        Ok(content)
     }
-}
-
-/// Unpacks raw deflate to `size` bytes at most; `None` when it is damaged, longer, or followed by other bytes.
-fn inflate(packed: &[u8], size: usize) -> Option<Vec<u8>> {
-    // A false size claim needs real bytes: deflate cannot shrink anything below a thousandth.
-    let room = size.min(packed.len().saturating_mul(1032) + 64);
-    let mut out = Vec::with_capacity(room + 1);
-    let mut state = Decompress::new(false);
-    let status = state.decompress_vec(packed, &mut out, FlushDecompress::Finish).ok()?;
-    let whole = status == Status::StreamEnd && state.total_in() == packed.len() as u64;
-    (whole && out.len() == size).then_some(out)
 }
 
 #[cfg(test)]
@@ -309,6 +279,15 @@ mod tests {
 
     fn named(name: &str, bytes: &[u8]) -> (String, Vec<u8>) {
         (name.to_owned(), bytes.to_owned())
+    }
+
+    fn content(member: &Member, file: &[u8]) -> Result<Vec<u8>, Flaw> {
+        member.content(&mut open(file)?.0)
+    }
+
+    /// Where the packed content of a member begins.
+    fn data(member: &Member) -> usize {
+        member.start + HEADER_BYTES + member.name.len()
     }
 
     fn sample() -> Vec<u8> {
@@ -328,8 +307,8 @@ mod tests {
         let found = members(&file).unwrap();
         let names: Vec<&str> = found.iter().map(|m| m.name.as_str()).collect();
         assert_eq!(names, ["a/b.txt", "empty", "manifest.json"]);
-        assert_eq!(found[0].content(&file).unwrap(), "line of a log\n".repeat(50).as_bytes());
-        assert_eq!(found[2].content(&file).unwrap(), b"{}");
+        assert_eq!(content(&found[0], &file).unwrap(), "line of a log\n".repeat(50).as_bytes());
+        assert_eq!(content(&found[2], &file).unwrap(), b"{}");
         assert_eq!(file, sample(), "the same members give the same bytes");
     }
 
@@ -337,7 +316,7 @@ mod tests {
     fn no_byte_outside_the_contents_may_differ() {
         let file = sample();
         let found = members(&file).unwrap();
-        let in_content = |at: usize| found.iter().any(|m| (m.data..m.end).contains(&at));
+        let in_content = |at: usize| found.iter().any(|m| (data(m)..m.end).contains(&at));
         for at in (0..file.len()).filter(|at| !in_content(*at)) {
             for bit in 0..8 {
                 let mut bad = file.clone();
@@ -345,7 +324,7 @@ mod tests {
                 let caught = match members(&bad) {
                     Err(_) => true,
                     // A checksum or size that both lists were given anew would be caught by the content.
-                    Ok(m) => m.iter().any(|m| m.content(&bad).is_err()),
+                    Ok(m) => m.iter().any(|m| content(m, &bad).is_err()),
                 };
                 assert!(caught, "byte {at} bit {bit}");
             }
@@ -356,7 +335,8 @@ mod tests {
     fn a_flipped_bit_in_a_header_names_its_member() {
         let file = sample();
         for member in members(&file).unwrap() {
-            for (at, bit) in (member.start..member.data).flat_map(|at| (0..8).map(move |b| (at, b)))
+            for (at, bit) in
+                (member.start..data(&member)).flat_map(|at| (0..8).map(move |b| (at, b)))
             {
                 let mut bad = file.clone();
                 bad[at] ^= 1 << bit;
@@ -373,6 +353,8 @@ mod tests {
             doubled[at + 4] = b'a';
         }
         assert!(members(&doubled).is_err());
+        assert!(open(&doubled).ok().is_none_or(|(zip, _)| has_duplicates(&doubled, &zip)));
+        assert!(!has_duplicates(&two, &open(&two).unwrap().0));
         assert!(members(&[b"#!/bin/sh\n", two.as_slice()].concat()).is_err());
         assert!(members(&two.repeat(2)).is_err());
     }
@@ -414,8 +396,8 @@ mod tests {
         let file = pack(&[named("bomb", &zeros)]).unwrap();
         let mut member = members(&file).unwrap().remove(0);
         member.bytes = 1000;
-        assert!(member.content(&file).is_err());
+        assert!(content(&member, &file).is_err());
         member.bytes = 1 << 29;
-        assert!(member.content(&file).is_err());
+        assert!(content(&member, &file).is_err());
     }
 }

@@ -1,7 +1,7 @@
 //! Reads untrusted bundles within limits.
 
 use crate::bundle::{HISTORY, MANIFEST, Manifest};
-use crate::container::{BUNDLE_BYTES_MAX, Member, members};
+use crate::container::{self, BUNDLE_BYTES_MAX, Member, members};
 use crate::error::EvidenceError;
 
 /// A bundle from elsewhere. Opening checks only that it is a zip file as `perjury` writes it: see [`crate::verify`].
@@ -41,7 +41,8 @@ impl OpenedBundle {
         let found = self.members.iter().find(|m| m.name == member);
         let found =
             found.ok_or_else(|| EvidenceError::not(&self.name, format!("it has no {member}")))?;
-        found.content(&self.file).map_err(|flaw| flaw.of(&self.name))
+        let content = container::open(&self.file).and_then(|(mut zip, _)| found.content(&mut zip));
+        content.map_err(|flaw| flaw.of(&self.name))
     }
 
     /// The recorded history, in its native form.

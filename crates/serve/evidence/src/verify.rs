@@ -5,7 +5,7 @@
 //! its parts can show a change, and what the new check finds is reported beside what it claims.
 
 use crate::bundle::{HISTORY, MANIFEST, Manifest, PAGE, REPORT, SCHEMA, SHRUNK, SIGNATURE};
-use crate::container::{Member, members, members_of_any};
+use crate::container::{self, Member};
 use crate::error::EvidenceError;
 use crate::hash::sha256;
 use crate::page::looks_like_one;
@@ -18,6 +18,8 @@ use perjury_history::{History, jsonl};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{Read, Seek};
+use zip::ZipArchive;
 
 /// Something that changed since the evidence was created, or that is judged differently now.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -208,21 +210,28 @@ pub fn verify(
 /// The contents of a bundle, by name; damaged members are breaches.
 type Contents = BTreeMap<String, Vec<u8>>;
 
-/// The members, if most are packed otherwise than the manifest says. Damage hits few; another tool writes all anew.
-fn repacked(file: &[u8]) -> Option<Vec<Member>> {
-    let found = members_of_any(file)?;
-    let text = found.iter().find(|one| one.name == MANIFEST)?.content(file).ok()?;
-    let manifest: Manifest = serde_json::from_slice(&text).ok()?;
+/// Whether most members are packed otherwise than the manifest says. Damage hits few; another tool writes all anew.
+fn is_repacked(file: &[u8], zip: &mut ZipArchive<impl Read + Seek>, found: &[Member]) -> bool {
+    let text = found.iter().find(|one| one.name == MANIFEST).and_then(|one| one.content(zip).ok());
+    let Ok(manifest) = serde_json::from_slice::<Manifest>(&text.unwrap_or_default()) else {
+        return false;
+    };
     let listed = BTreeSet::from_iter(manifest.members.iter().map(|one| &one.packed_sha256));
     let same = found.iter().filter(|one| listed.contains(&sha256(&[one.packed(file)]))).count();
-    (2 * same < listed.len()).then_some(found)
+    2 * same < listed.len() && !container::has_duplicates(file, zip)
 }
 
 fn verify_bundle(file: &[u8], pin: Option<PublicKey>) -> Verification {
-    let repacked = repacked(file);
-    let mut v = Verification { repacked: repacked.is_some(), ..Verification::default() };
-    let found = match repacked.map_or_else(|| members(file), Ok) {
-        Ok(found) => found,
+    let mut v = Verification::default();
+    let opened = container::open(file).and_then(|(mut zip, found)| {
+        v.repacked = is_repacked(file, &mut zip, &found);
+        if !v.repacked {
+            container::check_form(file, &mut zip, &found)?;
+        }
+        Ok((zip, found))
+    });
+    let (mut zip, found) = match opened {
+        Ok(opened) => opened,
         Err(flaw) => {
             v.breach(flaw.member, flaw.what);
             return v;
@@ -230,7 +239,7 @@ fn verify_bundle(file: &[u8], pin: Option<PublicKey>) -> Verification {
     };
     let mut contents = Contents::new();
     for member in &found {
-        match member.content(file) {
+        match member.content(&mut zip) {
             Ok(content) => {
                 contents.insert(member.name.clone(), content);
             }
