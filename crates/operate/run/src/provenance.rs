@@ -123,9 +123,7 @@ fn hash_of(programs: &BTreeSet<PathBuf>) -> Option<String> {
             hash.update(&buffer[..length]);
         }
     }
-    let digits =
-        hash.finalize().into_iter().take(HASH_DIGITS / 2).map(|byte| format!("{byte:02x}"));
-    (!programs.is_empty()).then(|| digits.collect())
+    (!programs.is_empty()).then(|| hex::encode(&hash.finalize()[..HASH_DIGITS / 2]))
 }
 
 /// Records where a run comes from before its cluster starts, since that may fail. A campaign has already left its part in the directory.

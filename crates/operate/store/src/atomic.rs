@@ -2,19 +2,20 @@
 
 use crate::error::StoreError;
 use serde::Serialize;
-use std::fs::{self, File};
-use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::File;
+use std::io::{self, Write};
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
+use tempfile::{Builder, NamedTempFile};
 
-/// Tells apart the temporary files of one process.
-static COUNTER: AtomicU64 = AtomicU64::new(0);
-
-fn temporary(path: &Path) -> std::path::PathBuf {
-    let n = COUNTER.fetch_add(1, Ordering::Relaxed);
-    let name = path.file_name().and_then(|n| n.to_str()).unwrap_or("file");
-    path.with_file_name(format!(".{name}.{}.{n}.tmp", std::process::id()))
+/// Makes a temporary entry in the directory of `path`, and renames it to `path`. Its name begins with a dot, and it is removed on failure.
+fn replace<F>(
+    path: &Path,
+    action: &'static str,
+    make: impl FnOnce(&Path) -> io::Result<NamedTempFile<F>>,
+) -> Result<(), StoreError> {
+    let made = make(path.parent().unwrap_or(path)).and_then(|draft| Ok(draft.persist(path)?));
+    made.map_err(StoreError::io(action, path))?;
+    sync_parent(path)
 }
 
 /// Writes the file so that a reader, also after a crash, sees the old content or the new, never a part: temporary file,
@@ -23,19 +24,11 @@ fn temporary(path: &Path) -> std::path::PathBuf {
 /// # Errors
 /// [`StoreError::Io`] on a file system error; the old content stays.
 pub fn write(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
-    let temp = temporary(path);
-    let written = (|| {
-        let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temp)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&temp, path)
-    })();
-    if let Err(source) = written {
-        // The temporary file may not exist; what matters is the first error.
-        let _ = fs::remove_file(&temp);
-        return Err(StoreError::Io { action: "write", path: path.into(), source });
-    }
-    sync_parent(path)
+    replace(path, "write", |folder| {
+        let mut draft = NamedTempFile::new_in(folder)?;
+        draft.as_file_mut().write_all(bytes)?;
+        draft.as_file().sync_all().map(|()| draft)
+    })
 }
 
 /// Writes a value as JSON on one line, as [`write()`] does.
@@ -49,13 +42,9 @@ pub fn write_json(path: &Path, value: &impl Serialize) -> Result<(), StoreError>
 
 /// Points the symbolic link at `target`, replacing an older link in one step.
 pub(crate) fn symlink(target: &Path, link: &Path) -> Result<(), StoreError> {
-    let temp = temporary(link);
-    let linked = std::os::unix::fs::symlink(target, &temp).and_then(|()| fs::rename(&temp, link));
-    if let Err(source) = linked {
-        let _ = fs::remove_file(&temp);
-        return Err(StoreError::Io { action: "link", path: link.into(), source });
-    }
-    sync_parent(link)
+    replace(link, "link", |folder| {
+        Builder::new().make_in(folder, |draft| std::os::unix::fs::symlink(target, draft))
+    })
 }
 
 /// Makes a rename or a new entry in the directory of `path` durable.
@@ -67,6 +56,7 @@ pub(crate) fn sync_parent(path: &Path) -> Result<(), StoreError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[test]
     fn a_write_replaces_and_leaves_no_temporary_file() {

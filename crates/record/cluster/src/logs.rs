@@ -65,20 +65,10 @@ pub fn log_level(line: &str) -> Option<&'static str> {
     })
 }
 
-/// The line without ANSI escape sequences (ECMA-48 control sequences: `ESC [ … final byte`).
+/// The line without ANSI escape sequences, and without control characters other than white space.
 #[must_use]
 pub fn without_colour(line: &str) -> String {
-    let mut plain = String::with_capacity(line.len());
-    let mut chars = line.chars();
-    while let Some(c) = chars.next() {
-        if c != '\u{1b}' {
-            plain.push(c);
-        } else if chars.next() == Some('[') {
-            // The final byte of a control sequence lies in 0x40..=0x7e.
-            chars.by_ref().find(|c| ('@'..='~').contains(c));
-        }
-    }
-    plain
+    anstream::adapter::strip_str(line).to_string()
 }
 
 /// A line as it is written to a log file: RFC 3339 time with microseconds in UTC, a blank, the text.

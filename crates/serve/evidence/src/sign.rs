@@ -1,8 +1,8 @@
 //! Signatures: ed25519 over the bytes of a manifest.
 
 use crate::error::EvidenceError;
-use crate::hash::{hex, unhex};
 use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
+use hex::FromHex;
 use rand::TryRng;
 use serde::{Deserialize, Serialize};
 
@@ -48,8 +48,7 @@ impl SecretKey {
     /// # Errors
     /// [`EvidenceError::BadKey`].
     pub fn read(text: &str, name: &str) -> Result<SecretKey, EvidenceError> {
-        let seed = unhex(text).and_then(|bytes| <[u8; 32]>::try_from(bytes).ok());
-        let seed = seed.ok_or_else(|| EvidenceError::BadKey {
+        let seed = <[u8; 32]>::from_hex(text.trim()).map_err(|_| EvidenceError::BadKey {
             name: name.to_owned(),
             why: "a secret key must be 64 hexadecimal digits".into(),
         })?;
@@ -58,7 +57,7 @@ impl SecretKey {
 
     /// The key's text, to be kept where only its owner can read it.
     pub fn secret_text(&self) -> String {
-        hex(&self.0.to_bytes())
+        hex::encode(self.0.to_bytes())
     }
 
     /// The public key.
@@ -71,14 +70,14 @@ impl SecretKey {
         Signed {
             algorithm: "ed25519".into(),
             public_key: self.public().to_string(),
-            signature: hex(&signature.to_bytes()),
+            signature: hex::encode(signature.to_bytes()),
         }
     }
 }
 
 impl std::fmt::Display for PublicKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&hex(self.0.as_bytes()))
+        f.write_str(&hex::encode(self.0.as_bytes()))
     }
 }
 
@@ -91,8 +90,7 @@ impl std::str::FromStr for PublicKey {
             why: "a public key must be 64 hexadecimal digits that encode a point on the curve"
                 .into(),
         };
-        let bytes =
-            unhex(text).and_then(|bytes| <[u8; 32]>::try_from(bytes).ok()).ok_or_else(bad)?;
+        let bytes = <[u8; 32]>::from_hex(text.trim()).map_err(|_| bad())?;
         VerifyingKey::from_bytes(&bytes).map(PublicKey).map_err(|_| bad())
     }
 }
@@ -107,7 +105,7 @@ impl Signed {
             return Err(format!("{:?} is not a known kind of signature", self.algorithm));
         }
         let key: PublicKey = self.public_key.parse().map_err(|e: EvidenceError| e.to_string())?;
-        let bytes = unhex(&self.signature).and_then(|b| <[u8; 64]>::try_from(b).ok());
+        let bytes = <[u8; 64]>::from_hex(self.signature.trim()).ok();
         let bytes = bytes.ok_or("the signature is not 128 hexadecimal digits")?;
         // Strict: keys of small order, under which one signature fits many texts, are refused.
         let message = [CONTEXT, manifest].concat();
@@ -129,9 +127,11 @@ mod tests {
         let other = SecretKey::generate().unwrap();
         let forged = Signed { public_key: other.public().to_string(), ..signed.clone() };
         assert!(forged.check(b"one").is_err());
-        let again = SecretKey::read(&key.secret_text(), "test").unwrap();
+        let again = SecretKey::read(&format!("{}\n", key.secret_text()), "test").unwrap();
         assert_eq!(again.public(), key.public());
         assert_eq!(key.public().to_string().parse::<PublicKey>().unwrap(), key.public());
-        assert!(SecretKey::read("short", "FILE").unwrap_err().to_string().contains("FILE"));
+        for bad in ["short".to_owned(), "0".repeat(63), "0g".repeat(32), "+1".repeat(32)] {
+            assert!(SecretKey::read(&bad, "FILE").unwrap_err().to_string().contains("FILE"));
+        }
     }
 }

@@ -60,9 +60,7 @@ fn is_page(path: &str) -> bool {
 }
 
 fn answer(status: StatusCode, path: &str, file: EmbeddedFile, headers: &HeaderMap) -> Response {
-    let etag: String =
-        file.metadata.sha256_hash()[..16].iter().map(|b| format!("{b:02x}")).collect();
-    let etag = format!("\"{etag}\"");
+    let etag = format!("\"{}\"", hex::encode(&file.metadata.sha256_hash()[..16]));
     // The bundler puts a hash of the content into the names under assets/.
     let cache = if path.starts_with("assets/") {
         "public, max-age=31536000, immutable"

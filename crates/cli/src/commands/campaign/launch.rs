@@ -144,10 +144,7 @@ impl<'a> Launch<'a> {
             }
         };
         let parts = [self.whole.name.as_str(), build.unwrap_or_default(), &execution];
-        Ok(Sha256::digest(parts.join("\n"))[..16]
-            .iter()
-            .map(|byte| format!("{byte:02x}"))
-            .collect())
+        Ok(hex::encode(&Sha256::digest(parts.join("\n"))[..16]))
     }
 
     /// Queues the campaign.

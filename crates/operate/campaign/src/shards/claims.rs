@@ -104,6 +104,5 @@ fn hash_of_events(dir: &RunDir) -> Result<Option<String>, StoreError> {
         };
         read().map_err(StoreError::io("read", &path))?;
     }
-    Ok((!is_empty)
-        .then(|| hash.finalize()[..16].iter().map(|byte| format!("{byte:02x}")).collect()))
+    Ok((!is_empty).then(|| hex::encode(&hash.finalize()[..16])))
 }

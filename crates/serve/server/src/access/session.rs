@@ -1,6 +1,6 @@
 //! Sessions: texts that this server signed, each bound to the one token that it was exchanged for.
 
-use crate::access::tokens::{folder, hex};
+use crate::access::tokens::folder;
 use axum::http::{HeaderMap, header};
 use chrono::Utc;
 use hmac::{Hmac, KeyInit, Mac};
@@ -127,7 +127,7 @@ impl Sessions {
         mac.update(purpose.as_bytes());
         mac.update(&[0]);
         mac.update(text.as_bytes());
-        hex(&mac.finalize().into_bytes())
+        hex::encode(mac.finalize().into_bytes())
     }
 
     fn is_signed(&self, purpose: &str, text: &str, signature: &str) -> bool {
@@ -136,7 +136,7 @@ impl Sessions {
 
     /// A session for the bearer of this token that ends at this time (seconds since 1970).
     pub(crate) fn begin(&self, token: &str, expires: i64) -> String {
-        let text = format!("{token}~{expires}~{}", hex(&rand::random::<[u8; 16]>()));
+        let text = format!("{token}~{expires}~{}", hex::encode(rand::random::<[u8; 16]>()));
         format!("{text}~{}", self.sign("session", &text))
     }
 

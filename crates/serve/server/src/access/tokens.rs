@@ -279,7 +279,7 @@ impl Tokens {
 }
 
 fn new(name: &str, role: Role) -> NewToken {
-    let secret = format!("{PREFIX}{}", hex(&rand::random::<[u8; 32]>()));
+    let secret = format!("{PREFIX}{}", hex::encode(rand::random::<[u8; 32]>()));
     let info = TokenInfo {
         name: name.into(),
         role,
@@ -325,11 +325,7 @@ fn read(path: &Path) -> Result<Vec<TokenInfo>, TokenError> {
 }
 
 fn hash(secret: &str) -> String {
-    hex(&Sha256::digest(secret.as_bytes()))
-}
-
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|b| format!("{b:02x}")).collect()
+    hex::encode(Sha256::digest(secret.as_bytes()))
 }
 
 #[cfg(test)]
