@@ -5,15 +5,11 @@ use super::types::ProbeError;
 use super::wire::Connection;
 use kafka_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::StrBytes;
-use openssl::base64::{decode_block, encode_block};
-use openssl::error::ErrorStack;
-use openssl::hash::{MessageDigest, hash};
-use openssl::pkey::PKey;
-use openssl::sign::Signer;
+use rsasl::prelude::{Mechname, SASLClient, SASLConfig, Session};
 use tokio::time::{Instant, timeout_at};
 
 /// Kafka accepts at most 16,384. A broker that asks for very many would keep a thread busy.
-const ITERATIONS_MAX: usize = 1_000_000;
+const ITERATIONS_MAX: u32 = 1_000_000;
 
 /// Why a login ends.
 enum Failure {
@@ -24,12 +20,6 @@ enum Failure {
 impl From<ProbeError> for Failure {
     fn from(error: ProbeError) -> Self {
         Failure::Connection(error)
-    }
-}
-
-impl From<ErrorStack> for Failure {
-    fn from(error: ErrorStack) -> Self {
-        Failure::Login(error.to_string())
     }
 }
 
@@ -65,8 +55,15 @@ impl Connection {
             Login::Plain(Password { user, password }) => {
                 self.say(format!("\0{user}\0{password}"), deadline).await.map(drop)
             }
-            Login::Scram256(by) => self.scram(by, MessageDigest::sha256(), deadline).await,
-            Login::Scram512(by) => self.scram(by, MessageDigest::sha512(), deadline).await,
+            Login::Scram256(by) | Login::Scram512(by) => {
+                let mut scram = Scram::new(by, login.mechanism()).map_err(Failure::Login)?;
+                let first = scram.step(None).map_err(Failure::Login)?;
+                let challenge = self.say(first, deadline).await?;
+                let proof = scram.step(Some(&challenge)).map_err(Failure::Login)?;
+                let last = self.say(proof, deadline).await?;
+                let unproved = "the broker did not prove that it knows the password";
+                scram.step(Some(&last)).map(drop).map_err(|_| Failure::Login(unproved.into()))
+            }
             Login::Token { source, extensions } => {
                 let source = source.clone();
                 let token = timeout_at(deadline, tokio::task::spawn_blocking(move || source()));
@@ -83,23 +80,6 @@ impl Connection {
         }
     }
 
-    async fn scram(
-        &mut self,
-        by: &Password,
-        digest: MessageDigest,
-        deadline: Instant,
-    ) -> Result<(), Failure> {
-        let mut random = [0; 18];
-        openssl::rand::rand_bytes(&mut random)?;
-        let scram = Scram { by, digest, nonce: encode_block(&random) };
-        let challenge = self.say(format!("n,,{}", scram.first()), deadline).await?;
-        let (proof, expected) = scram.answer(&challenge)?;
-        if self.say(proof, deadline).await?.split(',').next() == Some(&expected) {
-            return Ok(());
-        }
-        Err(Failure::Login("the broker did not prove that it knows the password".into()))
-    }
-
     /// Sends one message of a login, and returns the broker's.
     async fn say(&mut self, message: String, deadline: Instant) -> Result<String, Failure> {
         let version = self.version::<SaslAuthenticateRequest>(0, 1)?;
@@ -114,59 +94,89 @@ impl Connection {
 }
 
 /// The client's side of one SCRAM login. As in Kafka's `ScramFormatter`, passwords are not normalised.
-struct Scram<'a> {
-    by: &'a Password,
-    digest: MessageDigest,
-    nonce: String,
-}
+struct Scram(Session);
 
-impl Scram<'_> {
-    fn first(&self) -> String {
-        format!("n={},r={}", self.by.user.replace('=', "=3D").replace(',', "=2C"), self.nonce)
+impl Scram {
+    fn new(by: &Password, mechanism: &str) -> Result<Scram, String> {
+        let mechanism = Mechname::parse(mechanism.as_bytes()).map_err(|why| why.to_string())?;
+        SASLConfig::with_credentials(None, by.user.clone(), by.password.clone())
+            .and_then(|config| SASLClient::new(config).start_suggested_iter([mechanism]))
+            .map(Scram)
+            .map_err(|why| why.to_string())
     }
 
-    /// The answer to the broker's first message, and the last message of a broker that knows the password.
-    fn answer(&self, challenge: &str) -> Result<(String, String), Failure> {
-        let field = |name: &str| challenge.split(',').find_map(|one| one.strip_prefix(name));
-        let nonce = field("r=").filter(|nonce| nonce.starts_with(&self.nonce));
-        let salt = field("s=").and_then(|salt| decode_block(salt).ok());
-        let rounds = field("i=").and_then(|i| i.parse().ok());
-        let rounds = rounds.filter(|rounds| (1..=ITERATIONS_MAX).contains(rounds));
-        let ((nonce, salt), rounds) = (nonce.zip(salt).zip(rounds))
-            .ok_or_else(|| Failure::Login("the broker's SCRAM challenge is malformed".into()))?;
-        let mut salted = vec![0; self.digest.size()];
-        let password = self.by.password.as_bytes();
-        openssl::pkcs5::pbkdf2_hmac(password, &salt, rounds, self.digest, &mut salted)?;
-        let unproved = format!("c=biws,r={nonce}");
-        let all = format!("{},{challenge},{unproved}", self.first());
-        let key = self.hmac(&salted, "Client Key")?;
-        let signature = self.hmac(&hash(self.digest, &key)?, &all)?;
-        let proof: Vec<u8> = key.iter().zip(signature).map(|(key, sign)| key ^ sign).collect();
-        let verifier = self.hmac(&self.hmac(&salted, "Server Key")?, &all)?;
-        let answer = format!("{unproved},p={}", encode_block(&proof));
-        Ok((answer, format!("v={}", encode_block(&verifier))))
-    }
-
-    fn hmac(&self, key: &[u8], text: &str) -> Result<Vec<u8>, ErrorStack> {
-        let key = PKey::hmac(key)?;
-        Signer::new(self.digest, &key)?.sign_oneshot_to_vec(text.as_bytes())
+    /// The next message, given the broker's last one.
+    fn step(&mut self, received: Option<&str>) -> Result<String, String> {
+        // The library panics at a shorter field, and accepts any number of iterations.
+        let is_bounded = |n: &str| n.parse::<u32>().is_ok_and(|n| n <= ITERATIONS_MAX);
+        let is_safe =
+            |field: &str| field.len() >= 2 && field.strip_prefix("i=").is_none_or(is_bounded);
+        if received.is_some_and(|text| !text.split(',').all(is_safe)) {
+            return Err("the broker's SCRAM challenge is malformed".into());
+        }
+        let mut message = Vec::new();
+        let stepped = self.0.step(received.map(str::as_bytes), &mut message);
+        stepped.map_err(|why| format!("SCRAM failed: {why}"))?;
+        Ok(String::from_utf8_lossy(&message).into_owned())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use openssl::hash::MessageDigest;
+    use openssl::pkey::PKey;
+    use openssl::sign::Signer;
+
+    /// SASLprep would make `IXIX` of it.
+    const PASSWORD: &str = "I\u{ad}X\u{2168}";
+    const BEGINNING: &str = "n=a=2Cb=3Dc,r=";
+
+    /// A login after its first message, and its nonce.
+    fn begun(mechanism: &str) -> (Scram, String) {
+        let by = Password { user: "a,b=c".into(), password: PASSWORD.into() };
+        let mut scram = Scram::new(&by, mechanism).unwrap();
+        let first = scram.step(None).unwrap();
+        (scram, first.strip_prefix(&format!("n,,{BEGINNING}")).unwrap().to_owned())
+    }
+
+    /// Whether the login accepts a broker that has these bytes as the password.
+    fn accepts(mechanism: &str, digest: MessageDigest, password: &str) -> bool {
+        let (mut scram, nonce) = begun(mechanism);
+        let challenge = format!("r={nonce}theirs,s=c2FsdA==,i=2");
+        scram.step(Some(&challenge)).unwrap();
+        let mut salted = vec![0; digest.size()];
+        openssl::pkcs5::pbkdf2_hmac(password.as_bytes(), b"salt", 2, digest, &mut salted).unwrap();
+        let hmac = |key: &[u8], text: &str| {
+            let key = PKey::hmac(key).unwrap();
+            Signer::new(digest, &key).unwrap().sign_oneshot_to_vec(text.as_bytes()).unwrap()
+        };
+        let all = format!("{BEGINNING}{nonce},{challenge},c=biws,r={nonce}theirs");
+        let signature = openssl::base64::encode_block(&hmac(&hmac(&salted, "Server Key"), &all));
+        scram.step(Some(&format!("v={signature}"))).is_ok()
+    }
+
+    #[test]
+    fn passwords_are_not_normalised() {
+        for (mechanism, digest) in
+            [("SCRAM-SHA-256", MessageDigest::sha256()), ("SCRAM-SHA-512", MessageDigest::sha512())]
+        {
+            assert!(accepts(mechanism, digest, PASSWORD), "{mechanism}");
+            assert!(!accepts(mechanism, digest, "IXIX"), "{mechanism}");
+        }
+    }
 
     #[test]
     fn a_challenge_must_continue_the_nonce_and_ask_for_bounded_work() {
-        let by = Password { user: "a,b=c".into(), password: "pencil".into() };
-        let scram = Scram { by: &by, digest: MessageDigest::sha256(), nonce: "ours".into() };
-        assert_eq!(scram.first(), "n=a=2Cb=3Dc,r=ours");
-        assert!(scram.answer("r=ourstheirs,s=c2FsdA==,i=4096").is_ok());
-        for wrong in
-            ["r=theirs,s=c2FsdA==,i=4096", "r=ours1,s=c2FsdA==,i=999999999", "r=ours1,i=1", ""]
-        {
-            assert!(scram.answer(wrong).is_err(), "{wrong}");
+        for wrong in [
+            "r=theirs,s=c2FsdA==,i=4096",
+            "r=OURS1,s=c2FsdA==,i=999999999",
+            "r=OURS1,i=1",
+            "r=OURS1,,",
+            "",
+        ] {
+            let (mut scram, nonce) = begun("SCRAM-SHA-256");
+            assert!(scram.step(Some(&wrong.replace("OURS", &nonce))).is_err(), "{wrong}");
         }
     }
 }
