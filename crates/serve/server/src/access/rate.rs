@@ -2,57 +2,25 @@
 //! quota of others behind the same address.
 
 use crate::error::ApiError;
-use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 use std::net::IpAddr;
-use std::time::Instant;
+use std::num::NonZeroU32;
 
-/// Clients beyond this many evict those that were idle longest.
+/// With more clients than this, those whose quota is full again are forgotten.
 const ASKERS_MAX: usize = 10_000;
 
-/// A bucket of requests that fills again with time.
-#[derive(Debug, Clone, Copy)]
-struct Limit {
-    /// How many may come at once.
-    burst: f64,
-    /// How many are refilled per second.
-    per_second: f64,
-}
-
-impl Limit {
-    /// How long an empty bucket takes to hold one request, in whole seconds.
-    #[expect(clippy::cast_possible_truncation, reason = "it is a few seconds, rounded up")]
-    fn wait_s(self) -> u32 {
-        self.per_second.recip().ceil() as u32
-    }
+const fn quota(burst: u32, per_minute: u32) -> Quota {
+    Quota::per_minute(NonZeroU32::new(per_minute).expect("a rate"))
+        .allow_burst(NonZeroU32::new(burst).expect("a burst"))
 }
 
 /// A page makes some ten requests at once, and a script that watches a campaign a few per second.
-const REQUESTS: Limit = Limit { burst: 600.0, per_second: 100.0 };
+const REQUESTS: Quota = quota(600, 6000);
 /// Only wrong tokens are counted: tokens cannot be guessed, and a client with a valid one gets in whatever others try.
-const WRONG_TOKENS: Limit = Limit { burst: 20.0, per_second: 0.5 };
-
-#[derive(Debug)]
-struct Bucket {
-    left: f64,
-    at: Instant,
-}
-
-impl Bucket {
-    fn take(&mut self, limit: Limit, now: Instant) -> bool {
-        let passed = now.saturating_duration_since(self.at).as_secs_f64();
-        self.left = (self.left + passed * limit.per_second).min(limit.burst);
-        self.at = now;
-        if self.left < 1.0 {
-            return false;
-        }
-        self.left -= 1.0;
-        true
-    }
-}
+const WRONG_TOKENS: Quota = quota(20, 30);
 
 /// Who is counted, and for what.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum ClientKey {
     /// Requests with this token.
     Token(String),
@@ -62,26 +30,36 @@ pub(crate) enum ClientKey {
     WrongToken(IpAddr),
 }
 
-/// The buckets of all clients.
-#[derive(Debug, Default)]
+/// What is left of the quotas of all clients.
+#[derive(Debug)]
 pub(crate) struct Rates {
-    buckets: Mutex<BTreeMap<ClientKey, Bucket>>,
+    requests: DefaultKeyedRateLimiter<ClientKey>,
+    wrong_tokens: DefaultKeyedRateLimiter<ClientKey>,
+}
+
+impl Default for Rates {
+    fn default() -> Rates {
+        Rates {
+            requests: RateLimiter::keyed(REQUESTS),
+            wrong_tokens: RateLimiter::keyed(WRONG_TOKENS),
+        }
+    }
 }
 
 impl Rates {
     /// Lets a request pass, or says when to come back.
     pub(crate) fn admit(&self, client_key: ClientKey) -> Result<(), ApiError> {
-        let limit =
-            if matches!(client_key, ClientKey::WrongToken(_)) { WRONG_TOKENS } else { REQUESTS };
-        let now = Instant::now();
-        // What it guards is counts: after a panic elsewhere they are at worst one off.
-        let mut buckets = self.buckets.lock();
-        if buckets.len() >= ASKERS_MAX && !buckets.contains_key(&client_key) {
-            let quietest = buckets.iter().min_by_key(|(_, b)| b.at).map(|(key, _)| key.clone());
-            quietest.map(|key| buckets.remove(&key));
+        let limiter = match client_key {
+            ClientKey::WrongToken(_) => &self.wrong_tokens,
+            ClientKey::Token(_) | ClientKey::Address(_) => &self.requests,
+        };
+        if limiter.len() >= ASKERS_MAX {
+            limiter.retain_recent();
         }
-        let bucket = buckets.entry(client_key).or_insert(Bucket { left: limit.burst, at: now });
-        if bucket.take(limit, now) { Ok(()) } else { Err(ApiError::too_many(limit.wait_s())) }
+        limiter.check_key(&client_key).map_err(|refusal| {
+            let wait_s = refusal.quota().replenish_interval().as_millis().div_ceil(1000);
+            ApiError::too_many(u32::try_from(wait_s).unwrap_or(u32::MAX))
+        })
     }
 }
 
@@ -93,13 +71,12 @@ mod tests {
 
     #[test]
     fn a_burst_passes_and_what_follows_waits_for_time() {
-        let start = Instant::now();
-        let limit = Limit { burst: 3.0, per_second: 2.0 };
-        let mut bucket = Bucket { left: 3.0, at: start };
-        let taken: Vec<bool> = (0..5).map(|_| bucket.take(limit, start)).collect();
-        assert_eq!(taken, [true, true, true, false, false]);
-        assert!(bucket.take(limit, start + Duration::from_millis(500)));
-        assert!(!bucket.take(limit, start + Duration::from_millis(500)));
+        let clock = governor::clock::FakeRelativeClock::default();
+        let limiter = RateLimiter::direct_with_clock(WRONG_TOKENS, clock.clone());
+        let admitted = || (0..30).filter(|_| limiter.check().is_ok()).count();
+        assert_eq!(admitted(), 20);
+        clock.advance(Duration::from_secs(2));
+        assert_eq!(admitted(), 1);
     }
 
     #[test]
