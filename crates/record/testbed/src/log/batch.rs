@@ -20,8 +20,8 @@ const CRC_START: usize = 21;
 
 pub(super) const COMPRESSION_MASK: i16 = 0x07;
 const LOG_APPEND_TIME: i16 = 0x08;
-pub(super) const TRANSACTIONAL: i16 = 0x10;
-pub(super) const CONTROL: i16 = 0x20;
+const TRANSACTIONAL: i16 = 0x10;
+const CONTROL: i16 = 0x20;
 
 /// What a control record says: the transaction of its producer on this partition has ended.
 ///
@@ -207,16 +207,8 @@ pub(crate) fn timestamps_from(batch: &[u8], start: i64) -> Option<Vec<(i64, i64)
     if header.is_compressed() || header.attributes & LOG_APPEND_TIME != 0 {
         return Some(vec![(header.base_offset.max(start), header.max_timestamp)]);
     }
-    let (mut rest, mut all) = (batch.get(HEADER_BYTES..header.size)?, Vec::new());
-    for _ in 0..header.records {
-        let (length, behind) = read_varint(rest)?;
-        let record = behind.get(..usize::try_from(length).ok()?)?;
-        let (timestamp_delta, fields) = read_varint(record.get(1..)?)?;
-        let offset = header.base_offset + read_varint(fields)?.0;
-        all.extend((offset >= start).then_some((offset, header.base_timestamp + timestamp_delta)));
-        rest = behind.get(record.len()..)?;
-    }
-    Some(all)
+    let records = super::records::records(batch).into_iter().filter(|one| one.offset >= start);
+    Some(records.map(|one| (one.offset, header.base_timestamp + one.timestamp_delta)).collect())
 }
 
 /// Gives all records of a checked batch the broker's time (`message.timestamp.type=LogAppendTime`).
@@ -237,23 +229,11 @@ pub(crate) fn with_append_time(
     (batch, header)
 }
 
-/// A zig-zag varint of up to 64 bits and what follows it.
-pub(super) fn read_varint(bytes: &[u8]) -> Option<(i64, &[u8])> {
-    let mut value: u64 = 0;
-    for (index, byte) in bytes.iter().take(10).enumerate() {
-        value |= u64::from(byte & 0x7f) << (7 * index);
-        if byte & 0x80 == 0 {
-            let decoded = (value >> 1).cast_signed() ^ -((value & 1).cast_signed());
-            return Some((decoded, &bytes[index + 1..]));
-        }
-    }
-    None
-}
-
 #[cfg(test)]
 pub(crate) mod tests {
-    use super::super::records::push_varint;
+    use super::super::records::{assemble, blank};
     use super::*;
+    use kafka_protocol::records::Record;
 
     /// A batch of records with the given values, one millisecond apart from `1000 + base_offset`.
     pub(crate) fn batch(
@@ -262,37 +242,16 @@ pub(crate) mod tests {
         producer: (i64, i16, i32),
         values: &[&str],
     ) -> Vec<u8> {
-        let mut records = Vec::new();
-        for (delta, value) in values.iter().enumerate() {
-            let mut record = vec![0];
-            push_varint(&mut record, i64::try_from(delta).unwrap());
-            push_varint(&mut record, i64::try_from(delta).unwrap());
-            push_varint(&mut record, -1);
-            push_varint(&mut record, i64::try_from(value.len()).unwrap());
-            record.extend_from_slice(value.as_bytes());
-            push_varint(&mut record, 0);
-            push_varint(&mut records, i64::try_from(record.len()).unwrap());
-            records.extend_from_slice(&record);
-        }
-        let last = i32::try_from(values.len()).unwrap() - 1;
-        let timestamp = 1000 + base_offset;
-        let mut tail = Vec::new();
-        tail.extend_from_slice(&0_i16.to_be_bytes());
-        tail.extend_from_slice(&last.to_be_bytes());
-        tail.extend_from_slice(&timestamp.to_be_bytes());
-        tail.extend_from_slice(&(timestamp + i64::from(last)).to_be_bytes());
-        tail.extend_from_slice(&producer.0.to_be_bytes());
-        tail.extend_from_slice(&producer.1.to_be_bytes());
-        tail.extend_from_slice(&producer.2.to_be_bytes());
-        tail.extend_from_slice(&(last + 1).to_be_bytes());
-        tail.extend_from_slice(&records);
-        let mut bytes = base_offset.to_be_bytes().to_vec();
-        bytes.extend_from_slice(&i32::try_from(tail.len() + 9).unwrap().to_be_bytes());
-        bytes.extend_from_slice(&epoch.to_be_bytes());
-        bytes.push(2);
-        bytes.extend_from_slice(&crc32c::crc32c(&tail).to_be_bytes());
-        bytes.extend_from_slice(&tail);
-        bytes
+        let record = |(value, delta): (&&str, i32)| Record {
+            partition_leader_epoch: epoch,
+            producer_id: producer.0,
+            producer_epoch: producer.1,
+            offset: base_offset + i64::from(delta),
+            sequence: producer.2.wrapping_add(delta),
+            value: Some(value.as_bytes().to_vec().into()),
+            ..blank(1000 + base_offset + i64::from(delta), None)
+        };
+        assemble(&Vec::from_iter(values.iter().zip(0..).map(record)))
     }
 
     pub(crate) const NO_PRODUCER: (i64, i16, i32) = (-1, -1, -1);

@@ -3,18 +3,20 @@
 //!
 //! A record is: length, attributes (one byte), timestamp delta, offset delta, key length (-1: none),
 //! key, value length (-1: none), value, header count and headers; all numbers are zig-zag varints
-//! (Kafka protocol, "Record").
+//! (Kafka protocol, "Record"). Records are read here and not by `kafka-protocol`, because compaction must keep their bytes.
 
 use bytes::Bytes;
-
-use super::batch::{
-    self, BatchHeader, CONTROL, HEADER_BYTES, Marker, TRANSACTIONAL, parse_header, read_varint,
+use kafka_protocol::records::{
+    Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType,
 };
+
+use super::batch::{self, BatchHeader, HEADER_BYTES, Marker, parse_header};
 
 /// One record of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RecordView<'a> {
     pub(crate) offset: i64,
+    pub(super) timestamp_delta: i64,
     pub(crate) key: Option<&'a [u8]>,
     pub(crate) value: Option<&'a [u8]>,
     /// The whole record, its length included.
@@ -24,24 +26,17 @@ pub(crate) struct RecordView<'a> {
 /// A key and a value to write; no value is a tombstone.
 pub(crate) type KeyValue = (Vec<u8>, Option<Vec<u8>>);
 
-/// Appends a zig-zag varint.
-pub(crate) fn push_varint(bytes: &mut Vec<u8>, value: i64) {
-    let mut rest = ((value << 1) ^ (value >> 63)).cast_unsigned();
-    loop {
-        let low = rest.to_le_bytes()[0] & 0x7f;
-        rest >>= 7;
-        if rest == 0 {
-            bytes.push(low);
-            return;
+/// A zig-zag varint of up to 64 bits and what follows it.
+fn read_varint(bytes: &[u8]) -> Option<(i64, &[u8])> {
+    let mut value: u64 = 0;
+    for (index, byte) in bytes.iter().take(10).enumerate() {
+        value |= u64::from(byte & 0x7f) << (7 * index);
+        if byte & 0x80 == 0 {
+            let decoded = (value >> 1).cast_signed() ^ -((value & 1).cast_signed());
+            return Some((decoded, &bytes[index + 1..]));
         }
-        bytes.push(low | 0x80);
     }
-}
-
-fn push_bytes(bytes: &mut Vec<u8>, field: Option<&[u8]>) {
-    let length = field.map_or(-1, |field| i64::try_from(field.len()).unwrap_or(i64::MAX));
-    push_varint(bytes, length);
-    bytes.extend_from_slice(field.unwrap_or_default());
+    None
 }
 
 fn take_bytes(bytes: &[u8]) -> Option<(Option<&[u8]>, &[u8])> {
@@ -56,12 +51,15 @@ fn take_bytes(bytes: &[u8]) -> Option<(Option<&[u8]>, &[u8])> {
 fn take_record(bytes: &[u8], base_offset: i64) -> Option<(RecordView<'_>, &[u8])> {
     let (length, behind) = read_varint(bytes)?;
     let (record, rest) = behind.split_at_checked(usize::try_from(length).ok()?)?;
-    let (_, fields) = read_varint(record.get(1..)?)?;
+    let (timestamp_delta, fields) = read_varint(record.get(1..)?)?;
     let (offset_delta, fields) = read_varint(fields)?;
     let (key, fields) = take_bytes(fields)?;
     let (value, _) = take_bytes(fields)?;
     let raw = &bytes[..bytes.len() - rest.len()];
-    Some((RecordView { offset: base_offset + offset_delta, key, value, raw }, rest))
+    Some((
+        RecordView { offset: base_offset + offset_delta, timestamp_delta, key, value, raw },
+        rest,
+    ))
 }
 
 /// The records of one whole batch. Compressed ones are not opened: the list is empty then.
@@ -90,41 +88,32 @@ pub(crate) fn batches(mut bytes: &[u8]) -> Vec<(BatchHeader, &[u8])> {
     found
 }
 
-/// A whole batch around encoded records, at offset 0, to be stamped by the log.
-fn assemble(
-    attributes: i16,
-    timestamp: i64,
-    (producer_id, producer_epoch): (i64, i16),
-    count: usize,
-    records: &[u8],
-) -> Vec<u8> {
-    let count = i32::try_from(count).unwrap_or(i32::MAX);
-    let mut bytes = vec![0; HEADER_BYTES];
-    let length = i32::try_from(HEADER_BYTES + records.len() - 12).unwrap_or(i32::MAX);
-    bytes[8..12].copy_from_slice(&length.to_be_bytes());
-    bytes[16] = 2;
-    bytes[21..23].copy_from_slice(&attributes.to_be_bytes());
-    bytes[23..27].copy_from_slice(&(count - 1).to_be_bytes());
-    bytes[27..35].copy_from_slice(&timestamp.to_be_bytes());
-    bytes[35..43].copy_from_slice(&timestamp.to_be_bytes());
-    bytes[43..51].copy_from_slice(&producer_id.to_be_bytes());
-    bytes[51..53].copy_from_slice(&producer_epoch.to_be_bytes());
-    bytes[53..57].copy_from_slice(&(-1_i32).to_be_bytes());
-    bytes[57..61].copy_from_slice(&count.to_be_bytes());
-    bytes.extend_from_slice(records);
-    batch::seal(&mut bytes);
-    bytes
+/// A record at offset 0, without contents and without a sequence number.
+pub(super) fn blank(timestamp: i64, transaction: Option<(i64, i16)>) -> Record {
+    let (producer_id, producer_epoch) = transaction.unwrap_or((-1, -1));
+    Record {
+        transactional: transaction.is_some(),
+        control: false,
+        delete_horizon: false,
+        partition_leader_epoch: 0,
+        producer_id,
+        producer_epoch,
+        timestamp_type: TimestampType::Creation,
+        offset: 0,
+        sequence: -1,
+        timestamp,
+        key: None,
+        value: None,
+        headers: Default::default(),
+    }
 }
 
-fn push_record(bytes: &mut Vec<u8>, delta: usize, key: &[u8], value: Option<&[u8]>) {
-    let mut record = vec![0];
-    push_varint(&mut record, 0);
-    push_varint(&mut record, i64::try_from(delta).unwrap_or(i64::MAX));
-    push_bytes(&mut record, Some(key));
-    push_bytes(&mut record, value);
-    push_varint(&mut record, 0);
-    push_varint(bytes, i64::try_from(record.len()).unwrap_or(i64::MAX));
-    bytes.extend_from_slice(&record);
+/// Records of one producer as a batch. Their sequence numbers must rise with their offsets, or a second batch begins.
+pub(super) fn assemble(records: &[Record]) -> Vec<u8> {
+    let options = RecordEncodeOptions { version: 2, compression: Compression::None };
+    let mut bytes = Vec::new();
+    RecordBatchEncoder::encode(&mut bytes, records, &options).expect("a batch below 2 GiB");
+    bytes
 }
 
 /// One batch of at least one record. With a producer (id and epoch) it belongs to that producer's
@@ -134,13 +123,14 @@ pub(crate) fn encode(
     timestamp: i64,
     transaction: Option<(i64, i16)>,
 ) -> Bytes {
-    let mut bytes = Vec::new();
-    for (delta, (key, value)) in records.iter().enumerate() {
-        push_record(&mut bytes, delta, key, value.as_deref());
-    }
-    let attributes = if transaction.is_some() { TRANSACTIONAL } else { 0 };
-    let producer = transaction.unwrap_or((-1, -1));
-    assemble(attributes, timestamp, producer, records.len(), &bytes).into()
+    let record = |((key, value), delta): (&KeyValue, i32)| Record {
+        offset: delta.into(),
+        sequence: delta - 1,
+        key: Some(key.clone().into()),
+        value: value.clone().map(Bytes::from),
+        ..blank(timestamp, transaction)
+    };
+    assemble(&Vec::from_iter(records.iter().zip(0..).map(record))).into()
 }
 
 /// A batch with one transaction marker.
@@ -155,10 +145,9 @@ pub(crate) fn marker(
     let mut value = 0_i16.to_be_bytes().to_vec();
     value.extend_from_slice(&marker.coordinator_epoch.to_be_bytes());
     value.extend_from_slice(&marker.ordinal.to_be_bytes());
-    let mut bytes = Vec::new();
-    push_record(&mut bytes, 0, &key, Some(&value));
-    let attributes = TRANSACTIONAL | CONTROL;
-    assemble(attributes, timestamp, (producer_id, producer_epoch), 1, &bytes).into()
+    let blank = blank(timestamp, Some((producer_id, producer_epoch)));
+    assemble(&[Record { control: true, key: Some(key.into()), value: Some(value.into()), ..blank }])
+        .into()
 }
 
 /// The batch without the records that are not to be kept. It keeps its offsets, its producer and its
