@@ -7,21 +7,15 @@
 
 use crate::exit::usage;
 use anyhow::Result;
-use encoding_rs_io::DecodeReaderBytes;
 use perjury_checker::{Judgement, Report, Verdict};
 use perjury_run::CHECKS;
 use perjury_store::{RunSummary, Subject};
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::Read;
 use std::os::unix::fs::FileTypeExt;
 use std::path::PathBuf;
 
 /// The placeholder for a cluster that a history does not name.
 const NO_CLUSTER: &str = "-";
-
-/// Far more than anybody lists.
-const BYTES_MAX: u64 = 16 << 20;
 
 /// How a list names what was tested.
 pub(crate) fn cluster_word(cluster: &str) -> String {
@@ -59,21 +53,11 @@ impl KnownArgs {
     pub(crate) fn read(&self) -> Result<Known> {
         let Some(path) = &self.file else { return Ok(Known::default()) };
         let shown = path.display();
-        let mut text = String::new();
-        // Editors on Windows add a byte-order mark, and PowerShell writes UTF-16.
-        File::open(path)
-            .and_then(|file| {
-                DecodeReaderBytes::new(file).take(BYTES_MAX + 1).read_to_string(&mut text)
-            })
+        let text = perjury_platform::text::read(path)
             .map_err(|e| usage(format!("--known: cannot read {shown}: {e}")))?;
-        if text.len() as u64 > BYTES_MAX {
-            return Err(usage(format!(
-                "--known: {shown} is too large to be a list of findings: over {} MiB",
-                BYTES_MAX >> 20
-            )));
-        }
         let mut known = BTreeSet::new();
         for (at, line) in text.lines().enumerate() {
+            // Lists that were appended to one another have a byte-order mark each.
             let line = line.trim_start_matches('\u{feff}');
             // A spreadsheet saves the two columns with its separator, and may quote them.
             let words = line.split('#').next().unwrap_or_default().split(is_separator);

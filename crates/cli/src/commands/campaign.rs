@@ -405,7 +405,7 @@ fn no_such(name: &str) -> String {
 
 /// The content of a plan file, or of a bundled plan.
 fn text(plan: &str) -> Result<String> {
-    match std::fs::read_to_string(plan) {
+    match perjury_platform::text::read(plan.as_ref()) {
         Ok(text) => Ok(text),
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => named(plan)
             .map(str::to_owned)

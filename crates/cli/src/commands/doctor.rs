@@ -181,8 +181,8 @@ fn planned(args: &Args) -> Result<RunPlan> {
     let wrong = |why: String| {
         usage(format!("{} is not a plan: {why}; give the plan.json of a run", path.display()))
     };
-    let text = std::fs::read(path).map_err(|e| wrong(e.to_string()))?;
-    let plan: RunPlan = serde_json::from_slice(&text).map_err(|e| wrong(e.to_string()))?;
+    let text = perjury_platform::text::read(path).map_err(|e| wrong(e.to_string()))?;
+    let plan: RunPlan = serde_json::from_str(&text).map_err(|e| wrong(e.to_string()))?;
     plan.validate().map_err(usage)?;
     clusters.admit(&plan, &BTreeSet::new()).map_err(usage)?;
     Ok(plan)

@@ -124,7 +124,7 @@ impl EvidenceArgs {
 
 /// The secret key in a file.
 fn key(path: &Path) -> Result<SecretKey> {
-    let text = fs::read_to_string(path)
+    let text = perjury_platform::text::read(path)
         .map_err(|e| usage(format!("cannot read the key {}: {e}", path.display())))?;
     SecretKey::read(&text, &path.display().to_string()).map_err(mended)
 }

@@ -172,7 +172,10 @@ fn from_file(path: &Path, args: &Args, clusters: &Clusters) -> Result<RunPlan> {
         let option = option.replace('_', "-");
         return Err(usage(format!("--{option} cannot be used with a plan file, which sets it")));
     }
-    let text = std::fs::read_to_string(path).map_err(|e| {
+    let text = perjury_platform::text::read(path).map_err(|e| {
+        if path.is_file() {
+            return usage(format!("cannot read the plan {}: {e}", path.display()));
+        }
         let named = NAMED_RUNS.map(|run| format!("\n  {}: {}", run.name, run.summary)).concat();
         let path = path.display();
         usage(format!("there is no plan {path:?}: {e}; give a file or one of these names:{named}"))

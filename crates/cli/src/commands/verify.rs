@@ -100,7 +100,7 @@ fn conclusion(found: &Verification) -> (&'static str, u8) {
 
 /// The key itself, or the one in a file of that name.
 fn public_key(text: &str) -> Result<PublicKey> {
-    let inside = fs::read_to_string(Path::new(text));
+    let inside = perjury_platform::text::read(Path::new(text));
     inside.as_deref().unwrap_or(text).parse().map_err(mended)
 }
 

@@ -67,7 +67,7 @@ fn bad_arguments_end_with_254_and_name_what_works() {
         (&["check", "--contract", "gentlemen", "x"], "jepsen"),
         (&["check", "--consistency-model", "serializable,strong", "x"], "snapshot-isolation"),
         (&["check", "--only", "lost-rite", "x"], "lost-write"),
-        (&["check", "--known", "/dev/zero", "x"], "too large to be a list"),
+        (&["check", "--known", "/dev/zero", "x"], "larger than 16 MiB"),
         (&["generate", "--info-rate", "2"], "between 0 and 1"),
         (&["generate", "--operations", "18446744073709551615"], "2000000000"),
         (&["frobnicate"], "frobnicate"),

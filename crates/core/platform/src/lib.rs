@@ -18,6 +18,7 @@ pub mod namespaces;
 pub mod processes;
 pub mod sockets;
 pub mod spill;
+pub mod text;
 mod write_trap;
 
 pub use extents::OnDisk;

@@ -138,3 +138,30 @@ fn a_write_stops_the_group_or_needs_linux() {
     assert!(trap.has_sprung());
     eventually(|| sleeper.process().unwrap().is_stopped());
 }
+
+#[test]
+fn text_is_read_in_utf_8_or_utf_16_and_refused_in_other_encodings() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let read = |bytes: &[u8]| {
+        std::fs::write(&file, bytes).and_then(|()| perjury_platform::text::read(file.path()))
+    };
+    for text in ["", "a", "caf\u{e9} \u{1f600}\r\n"] {
+        let marked = format!("\u{feff}{text}");
+        let little = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+        let big = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_be_bytes));
+        for bytes in [text.as_bytes(), marked.as_bytes(), &little, &big] {
+            assert_eq!(read(bytes).unwrap(), text, "{bytes:?}");
+        }
+    }
+    assert_eq!(read("\u{fffd}".as_bytes()).unwrap(), "\u{fffd}");
+    for (what, bytes) in [
+        ("Latin-1", &b"caf\xe9"[..]),
+        ("Latin-1 after a mark", b"\xef\xbb\xbfcaf\xe9"),
+        ("UTF-16 without a mark", b"a\0b\0"),
+        ("UTF-16 that is cut short", b"\xff\xfea\0b"),
+        ("half of a surrogate pair", b"\xff\xfe\x00\xd8a\0"),
+        ("UTF-32", b"\xff\xfe\0\0a\0\0\0"),
+    ] {
+        assert!(read(bytes).unwrap_err().to_string().contains("save it as UTF-8"), "{what}");
+    }
+}

@@ -105,9 +105,11 @@ fn read(
     zone: FixedOffset,
     is_own: impl Fn(&str, i32) -> bool,
 ) -> io::Result<Log> {
-    let (mut reader, mut log) = (BufReader::new(File::open(path)?), Log::default());
+    let mut reader = BufReader::new(perjury_platform::text::decoded(File::open(path)?));
+    let mut log = Log::default();
     let (mut bytes, secrets) = (Vec::new(), perjury_secrets::Secrets::new());
     while reader.by_ref().take(LINE_BYTES).read_until(b'\n', &mut bytes)? > 0 {
+        // Files that were appended to one another have a byte-order mark each.
         let line = without_colour(
             String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').trim_end(),
         );

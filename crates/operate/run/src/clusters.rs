@@ -88,7 +88,7 @@ impl Clusters {
     pub fn read(path: &Path) -> Result<Clusters, ClustersError> {
         let failed = |why: String| ClustersError { path: path.to_owned(), why };
         let to_error = |error: io::Error| failed(error.to_string());
-        let text = std::fs::read_to_string(path).map_err(to_error)?;
+        let text = perjury_platform::text::read(path).map_err(to_error)?;
         let mut described: BTreeMap<String, Settings> =
             toml::from_str(&text).map_err(|error| failed(error.to_string()))?;
         let folder = std::path::absolute(path).map_err(to_error)?;

@@ -66,8 +66,8 @@ impl Clusters {
         if self.path().as_os_str().is_empty() {
             return Err("it has no configuration".into());
         }
-        let text =
-            std::fs::read_to_string(self.applications_path()).map_err(|error| error.to_string())?;
+        let text = perjury_platform::text::read(&self.applications_path())
+            .map_err(|error| error.to_string())?;
         // The parser's own message quotes the line, and a command may hold a password.
         toml::from_str(&text).map_err(|error| error.message().to_owned())
     }

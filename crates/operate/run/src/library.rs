@@ -41,7 +41,8 @@ impl Clusters {
             return Ok(BTreeMap::new());
         }
         let failed = |why: String| format!("cannot read {}: {why}", path.display());
-        let text = std::fs::read_to_string(&path).map_err(|error| failed(error.to_string()))?;
+        let text =
+            perjury_platform::text::read(&path).map_err(|error| failed(error.to_string()))?;
         toml::from_str(&text).map_err(|error| failed(error.message().to_owned()))
     }
 }

@@ -260,6 +260,7 @@ mod tests {
         };
         assert_eq!(read("\u{feff}a {id}\r\n\r\nb {id}".as_bytes()).unwrap(), ["a {id}", "b {id}"]);
         assert!(read(b"{id}\r\n7\r\n").unwrap_err().contains("line 2"));
-        assert!(read(b"\xff\xfe{\0i\0").unwrap_err().contains("UTF-8"));
+        assert_eq!(read(b"\xff\xfea\0 \0{\0i\0d\0}\0").unwrap(), ["a {id}"]);
+        assert!(read(b"caf\xe9 {id}").unwrap_err().contains("UTF-8"));
     }
 }

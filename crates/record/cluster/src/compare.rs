@@ -7,8 +7,6 @@ use std::path::{Path, PathBuf};
 
 /// How deep folders are gone into: a run's nodes are at the second level.
 const DEPTH_MAX: usize = 3;
-/// A configuration file is not longer than this.
-const BYTES_MAX: u64 = 1 << 20;
 
 /// A setting that is not the same in both.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,11 +96,7 @@ fn collect(dir: &Path, depth: usize, files: &mut Vec<PathBuf>) -> io::Result<()>
 
 fn parse(path: &Path) -> Result<BTreeMap<String, String>, CompareError> {
     let failed = |why: String| CompareError { path: path.to_owned(), why };
-    let length = std::fs::metadata(path).map_err(|error| failed(error.to_string()))?.len();
-    if length > BYTES_MAX {
-        return Err(failed(format!("the file has {length} bytes, too many for a configuration")));
-    }
-    let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
+    let text = perjury_platform::text::read(path).map_err(|error| failed(error.to_string()))?;
     let mut settings = BTreeMap::new();
     match path.extension().and_then(|extension| extension.to_str()) {
         Some("toml") => {

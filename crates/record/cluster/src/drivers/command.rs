@@ -163,7 +163,7 @@ impl CommandLayout {
         let failed = |why: String| {
             DriverError::Settings(format!("the layout {} cannot be used: {why}", path.display()))
         };
-        let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
+        let text = perjury_platform::text::read(path).map_err(|error| failed(error.to_string()))?;
         let file: File = toml::from_str(&text).map_err(|error| failed(error.to_string()))?;
         let mut nodes = BTreeMap::new();
         for entry in file.nodes {

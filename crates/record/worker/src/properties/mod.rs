@@ -19,11 +19,7 @@ use jaas::JAAS;
 use java_properties::{LineContent, PropertiesIter};
 use perjury_secrets::{is_reference, is_secret_name};
 use std::collections::BTreeMap;
-use std::io::Read;
 use std::path::Path;
-
-/// A larger file holds no properties.
-const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// What an application's file says about who it is. A run that took these over would disturb that application.
 const IDENTITIES: [&str; 3] = ["group.id", "group.instance.id", "transactional.id"];
@@ -103,7 +99,8 @@ pub fn resolve(name: &str, value: &str) -> Result<String, String> {
         return std::env::var(variable).map_err(|error| failed(error.to_string()));
     }
     if let Some(path) = value.strip_prefix("file:") {
-        let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
+        let text = perjury_platform::text::read(Path::new(path))
+            .map_err(|error| failed(error.to_string()))?;
         return Ok(text.trim_end_matches(['\r', '\n']).to_owned());
     }
     if let Some(path) = value.strip_prefix("config:") {
@@ -132,19 +129,7 @@ pub fn secret_variables<'a>(
 fn read_file(path: &Path) -> Result<BTreeMap<String, String>, String> {
     let failed =
         |why: String| format!("cannot read the client properties {}: {why}", path.display());
-    let mut bytes = Vec::new();
-    let read = std::fs::File::open(path)
-        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(|error| failed(error.to_string()))? as u64 > FILE_BYTES_MAX {
-        return Err(failed("it is larger than 1 MiB".into()));
-    }
-    // Java reads Latin-1, and editors write UTF-8. A byte order mark overrules both.
-    let usual = if std::str::from_utf8(&bytes).is_ok() {
-        encoding_rs::UTF_8
-    } else {
-        encoding_rs::WINDOWS_1252
-    };
-    let (text, ..) = usual.decode(&bytes);
+    let text = perjury_platform::text::read(path).map_err(|error| failed(error.to_string()))?;
     let mut properties = BTreeMap::new();
     for line in PropertiesIter::new_with_encoding(text.as_bytes(), encoding_rs::UTF_8) {
         // A line may hold a secret, so no error quotes it.
@@ -358,9 +343,12 @@ mod tests {
     fn a_file_reads_the_same_however_it_was_saved() {
         let text = "\u{feff}client.id = caf\u{e9} \r\n";
         let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in [text.as_bytes(), &utf16, b"client.id:caf\xe9", b"client.id=caf\\u00e9\r"] {
+        for bytes in
+            [text.as_bytes(), &utf16, "client.id:caf\u{e9}".as_bytes(), b"client.id=caf\\u00e9\r"]
+        {
             assert_eq!(of_file(bytes).unwrap().properties, map(&[("client.id", "caf\u{e9}")]));
         }
+        assert!(of_file(b"client.id:caf\xe9").unwrap_err().contains("save it as UTF-8"));
         let error = of_file(b"acks=1\nhunter2\n").unwrap_err();
         assert!(error.contains("line 2") && !error.contains("hunter2"), "{error}");
     }

@@ -97,7 +97,7 @@ impl Layout {
         let failed = |why: String| {
             DriverError::Settings(format!("the layout {} cannot be used: {why}", path.display()))
         };
-        let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
+        let text = perjury_platform::text::read(path).map_err(|error| failed(error.to_string()))?;
         let mut layout: Self = toml::from_str(&text).map_err(|error| failed(error.to_string()))?;
         if layout.nodes.is_empty() {
             return Err(failed("it has no [[node]]".to_owned()));
