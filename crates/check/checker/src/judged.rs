@@ -4,6 +4,7 @@ use crate::check::check;
 use crate::options::Options;
 use crate::report::Report;
 use perjury_history::{Header, History};
+use perjury_report::words::quoted;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -55,12 +56,7 @@ impl CheckArguments {
         let mut words = self.options.clone();
         words.extend((self.contract == "jepsen").then(|| "--contract=jepsen".to_owned()));
         words.extend(self.asked_models().map(|m| format!("--consistency-model={}", m.join(","))));
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.,=".contains(c);
-        let quoted = |word: &String| match word.chars().all(is_plain) {
-            true => format!(" {word}"),
-            false => format!(" '{}'", word.replace('\'', "'\\''")),
-        };
-        words.iter().map(quoted).collect()
+        words.iter().map(|word| format!(" {}", quoted(word))).collect()
     }
 
     /// The consistency models, where they were asked for and the options do not name them.

@@ -2,6 +2,17 @@
 
 use crate::ledger::{OffsetRanges, Spans};
 
+/// A word as a POSIX shell takes it literally.
+///
+/// Stored commands are in this form, which the privacy filter and tickets rely on. `shlex` would use double quotes, and quote `a=b` and `a,b`.
+pub fn quoted(word: &str) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "_.:,/=@%+-".contains(c);
+    if !word.is_empty() && word.chars().all(plain) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', "'\\''"))
+}
+
 /// Formats nanoseconds: `0.4 s`, `12 ms`, `3 min 20 s`.
 pub fn duration(ns: i64) -> String {
     let ns = ns.unsigned_abs();

@@ -1,6 +1,5 @@
 //! Executes the plan of an application: its trials, each on a cluster of its own.
 
-use crate::command_line::quoted;
 use crate::console::{Console, Phase};
 use crate::drivers;
 use crate::execute::RunError;
@@ -11,6 +10,7 @@ use chrono::{DateTime, SecondsFormat, Utc};
 use perjury_app::{AppPlan, Application, Host, SweepError};
 use perjury_cluster::{Cluster, GuardCommand, RunContext};
 use perjury_history::Header;
+use perjury_report::words::quoted;
 use perjury_store::RunDir;
 use perjury_worker::recorder::Recorder;
 use serde_json::json;

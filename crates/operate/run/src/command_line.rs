@@ -6,6 +6,7 @@ use crate::round::InRound;
 use crate::settings::{Network, Settings};
 use crate::values::text;
 use clap::{Args as _, Command};
+use perjury_report::words::quoted;
 use perjury_worker::plan::Inherited;
 use serde_json::{Value, json};
 
@@ -144,14 +145,4 @@ impl Settings {
         }
         words
     }
-}
-
-/// A word as a POSIX shell takes it literally.
-#[must_use]
-pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "_.:,/=@%+-".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', "'\\''"))
 }

@@ -1,7 +1,6 @@
 //! The ACLs that a run needs in a running cluster, and those that it lacks.
 
 use crate::attached::{LIMIT, connect};
-use crate::command_line::quoted;
 use crate::plan::RunPlan;
 use perjury_cluster::doctor::{Finding, Severity};
 use perjury_cluster::probe::AclOperation::{
@@ -9,6 +8,7 @@ use perjury_cluster::probe::AclOperation::{
 };
 use perjury_cluster::probe::{Connection, Login, ProbeError, Security};
 use perjury_cluster::{Driver, LikelyCause};
+use perjury_report::words::quoted;
 use tokio::time::Instant;
 
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;

@@ -65,14 +65,9 @@ fn topic_partition(key: &str) -> Option<(&str, u32)> {
     (!topic.is_empty() && !key.ends_with("--1")).then_some((topic, partition.parse().ok()?))
 }
 
-/// The word as a shell takes it literally.
-fn quoted(word: &str) -> String {
-    let plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
-    if word.bytes().all(plain) {
-        return word.to_owned();
-    }
-    let word: String = word.chars().filter(|c| !c.is_control()).collect();
-    format!("'{}'", word.replace('\'', "'\\''"))
+/// A topic as one word of a command on one line.
+fn quoted(topic: &str) -> String {
+    perjury_report::words::quoted(&topic.replace(char::is_control, ""))
 }
 
 #[cfg(test)]
