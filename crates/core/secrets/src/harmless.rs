@@ -20,12 +20,16 @@ const CHOICES: &str = "\
     plaintext ssl sasl_plaintext sasl_ssl plain scram-sha-256 scram-sha-512 gssapi oauthbearer oidc https tlsv1.2 tlsv1.3 pem jks pkcs12 \
     v4 v6 use_all_dns_ips resolve_canonical_bootstrap_servers_only rebootstrap trace debug info warn";
 
+/// Whether a list of words with spaces between them has this one, in any case.
+pub fn is_among(all: &str, word: &str) -> bool {
+    all.split(' ').any(|one| one.eq_ignore_ascii_case(word))
+}
+
 /// Whether a property is known to hold no secret: a quantity, one of Kafka's own choices or classes, or the place where its value is kept.
 pub fn is_harmless(name: &str, value: &str) -> bool {
     if value.is_empty() || value == REMOVED || (is_reference(value) && !value.contains(' ')) {
         return true;
     }
-    let is_among = |all: &str, word: &str| all.split(' ').any(|one| one.eq_ignore_ascii_case(word));
     let is_quantity =
         || value.len() <= 3 || canonical(name).split('.').any(|word| is_among(QUANTITIES, word));
     let is_number = value.chars().all(|c| c.is_ascii_digit() || "-.".contains(c));

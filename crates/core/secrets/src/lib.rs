@@ -19,7 +19,7 @@ mod private;
 mod transport;
 
 pub use environment::{Environment, unmask};
-pub use harmless::{is_error_name, is_harmless};
+pub use harmless::{is_among, is_error_name, is_harmless};
 pub use private::{LEFT_OUT, MARKS, Private};
 pub use transport::{ClearText, Transport};
 

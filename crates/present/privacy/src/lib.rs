@@ -26,6 +26,14 @@ use std::sync::Arc;
 const APPLICATION: &str = "application";
 /// The model of histories of sends and polls.
 const KAFKA: &str = "kafka";
+/// The fields of a plan that hold properties by their names.
+const PROPERTIES: [&str; 4] =
+    ["client.properties", "client.library.properties", "cluster.settings", "topic.configs"];
+
+/// Whether this field is set in the plan of a header or in `plan.json`.
+fn is_set(plans: [&Value; 2], pointer: &str) -> bool {
+    plans.iter().any(|plan| plan.pointer(pointer).is_some_and(|field| !field.is_null()))
+}
 
 /// Who reads an export.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -2,11 +2,11 @@
 
 use crate::access::{Caller, Role};
 use crate::error::ApiError;
-use crate::routes::params::filter_of;
+use crate::routes::params::filter_for;
 use perjury_campaign::{Campaign, Digest, DigestEntry, EntryKind};
 use perjury_history::Header;
 use perjury_privacy::{Audience, Filter, LEFT_OUT};
-use perjury_store::{Run, RunDir, Store};
+use perjury_store::{Run, Store};
 use serde_json::json;
 
 /// Whether a request gets the private text that it asks for. Those who write plans do, and a share link that was made with it.
@@ -21,26 +21,26 @@ pub(crate) fn is_included(caller: &Caller, asked: Option<bool>) -> Result<bool, 
 }
 
 /// Leaves the private text out of a run's plan and of the header of its history.
-pub(crate) fn filter_plans(run: &mut Run) {
+pub(crate) fn filter_for_team(run: &mut Run) {
     let filter = Filter::for_team(&json!(run.header), &json!(run.plan));
-    if !filter.withholds_files() {
-        return;
+    if filter.withholds_files() {
+        filter_plans(run, &filter);
     }
+}
+
+/// Filters a run's plan and the header of its history.
+pub(crate) fn filter_plans(run: &mut Run, filter: &Filter) {
     run.plan.iter_mut().for_each(|plan| filter.plan(plan));
     let mut header = run.header.take().and_then(|all| serde_json::from_value::<Header>(all).ok());
     header.iter_mut().for_each(|header| filter.header(header));
     run.header = header.map(|header| json!(header));
 }
 
-/// The filter for those who may read the store, if anything says what is private in this run.
-pub(crate) fn team_filter(run: &RunDir) -> Option<Filter> {
-    Some(filter_of(run).ok()?.for_audience(Audience::Team))
-}
-
 /// The reason why a run has failed may quote the user's commands, their output and their properties.
 fn of_run(text: &str, run: &str, store: &Store, audience: Audience) -> String {
-    let filter = run.parse().ok().and_then(|id| filter_of(&store.run_dir(&id).ok()?).ok());
-    filter.map_or(LEFT_OUT.into(), |filter| filter.for_audience(audience).text(text).into_owned())
+    let filter =
+        run.parse().ok().and_then(|id| filter_for(&store.run_dir(&id).ok()?, audience).ok());
+    filter.map_or(LEFT_OUT.into(), |filter| filter.text(text).into_owned())
 }
 
 /// Filters the reasons why the runs of a campaign have failed, which its conclusion may repeat.

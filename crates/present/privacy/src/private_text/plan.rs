@@ -1,5 +1,6 @@
 //! The private text of a plan. A field is private unless it is listed here, so one that is added later is too.
 
+use crate::PROPERTIES;
 use perjury_report::recorded_driver::RecordedDriver;
 use perjury_secrets::{LEFT_OUT, Private, is_harmless};
 use serde_json::Value;
@@ -17,10 +18,6 @@ const PUBLIC: &str = "\
 /// The same in a cluster driver's description of nodes that the user configured.
 const PUBLIC_OF_NODES: &str =
     "driver version bugs profile clients containers nodes.address nodes.kafka nodes.program";
-
-/// The fields that hold properties by their names.
-const PROPERTIES: [&str; 4] =
-    ["client.properties", "client.library.properties", "cluster.settings", "topic.configs"];
 
 /// The field of a header's plan with the command line that repeats the run.
 const COMMAND: &str = "command";
@@ -114,9 +111,7 @@ fn take_run_command(plan: &mut Value) -> Option<String> {
 impl Inventory {
     /// `None` if these are no plans of Perjury's.
     pub(crate) fn of(plans: [&Value; 2], is_application: bool) -> Option<Inventory> {
-        let has = |pointer: &str| {
-            plans.iter().any(|plan| plan.pointer(pointer).is_some_and(|field| !field.is_null()))
-        };
+        let has = |pointer: &str| crate::is_set(plans, pointer);
         if !is_application && !has("/cluster/driver") && !has("/client/properties") {
             return None;
         }

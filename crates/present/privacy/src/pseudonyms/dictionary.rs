@@ -4,9 +4,10 @@ use super::records::{self, Place};
 use super::scope::{Author, Scope};
 use super::tokens::tokens;
 use super::vocabulary;
-use crate::Redaction;
+use crate::{PROPERTIES, Redaction};
 use perjury_history::printed::FILES;
 use perjury_history::{Event, PROCESSES, Payload, Process, Scalar};
+use perjury_secrets::is_among;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,19 +35,12 @@ const LABELS: [&str; 9] = [
     "/client/library/package",
     "/application/described_as",
 ];
-/// The fields that hold properties by their names.
-const PROPERTIES: [&str; 4] =
-    ["/client/properties", "/client/library/properties", "/cluster/settings", "/topic/configs"];
 
 /// Kafka refuses a longer name. The limit also bounds the work on a text that consists of dashes and digits.
 const TOPIC_BYTES_MAX: usize = 249;
 
 /// Keys below this number are positions, such as those of partitions.
 const LARGE: i64 = 1_000_000;
-
-pub(super) fn is_among(all: &str, word: &str) -> bool {
-    all.split(' ').any(|one| one.eq_ignore_ascii_case(word))
-}
 
 /// Topic and partition of a key such as `orders-2`.
 pub(super) fn split_key(key: &str) -> Option<(&str, &str)> {
@@ -152,7 +146,9 @@ impl Dictionary {
     fn labels(&mut self, settings: &Value) {
         let at = |pointer: &str| settings.pointer(pointer);
         let mut labels = Vec::from_iter(LABELS.into_iter().filter_map(at).map(Value::to_string));
-        let properties = PROPERTIES.into_iter().filter_map(at).filter_map(Value::as_object);
+        let properties = PROPERTIES
+            .into_iter()
+            .filter_map(|path| path.split('.').try_fold(settings, Value::get)?.as_object());
         labels.extend(properties.flat_map(|all| all.keys().cloned()));
         // What comes before the last slash names a registry.
         let containers = settings["cluster"]["containers"].as_array().into_iter().flatten();

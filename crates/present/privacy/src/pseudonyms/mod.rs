@@ -13,8 +13,9 @@ pub(crate) use scope::{Author, Scope};
 pub(crate) use vocabulary::is_public_text;
 
 use crate::{Redaction, errors};
-use dictionary::{Dictionary, Kind, is_among, split_key};
+use dictionary::{Dictionary, Kind, split_key};
 use perjury_history::{Event, F, Header, History, HistoryBuilder, Mop, OpError, Payload, Process};
+use perjury_secrets::is_among;
 use records::{DERIVED, RECORD_KEY};
 use serde_json::{Map, Value};
 use std::borrow::Cow;

@@ -22,9 +22,7 @@ impl Author {
     /// The author of a run with this header and this `plan.json`. Either may be null.
     pub(crate) fn of(header: &Value, plan: &Value) -> Author {
         let plans = [&header["plan"], plan];
-        let has = |pointer: &str| {
-            plans.iter().any(|plan| plan.pointer(pointer).is_some_and(|field| !field.is_null()))
-        };
+        let has = |pointer: &str| crate::is_set(plans, pointer);
         let driver = plans.iter().find_map(|plan| plan["cluster"]["driver"].as_str());
         let Some(driver) = driver else { return Author::User };
         let is_chosen = matches!(RecordedDriver::named(driver).title, Title::Product(_));

@@ -3,13 +3,13 @@
 use crate::AppState;
 use crate::access::Caller;
 use crate::error::ApiError;
-use crate::private_text::{is_included, team_filter};
-use crate::routes::params::{At, InSharedRun, QueryParams};
+use crate::private_text::is_included;
+use crate::routes::params::{At, InSharedRun, QueryParams, filter_for};
 use axum::extract::Request;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use perjury_privacy::Filter;
+use perjury_privacy::{Audience, Filter};
 use perjury_store::RunDir;
 use serde_json::Value;
 use tower::ServiceExt;
@@ -42,7 +42,8 @@ pub(crate) async fn file(
     };
     // A share link has its own filter, or was made to include everything.
     let hides_plan = !is_included(&caller, query.include_private)? && caller.only.is_none();
-    let own = team_filter(&run).filter(|own| hides_plan && !own.preview().is_empty());
+    let own =
+        filter_for(&run, Audience::Team).ok().filter(|own| hides_plan && !own.preview().is_empty());
     let mut response = match (own, is_guest, path.as_str()) {
         (Some(own), _, _) if repeats_the_plan(&path) => {
             without_plan(&state, &run, &path, own).await?

@@ -9,7 +9,7 @@ use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use perjury_privacy::Filter;
+use perjury_privacy::{Audience, Filter, Redaction};
 use perjury_store::{RunDir, RunId};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -24,10 +24,21 @@ impl FromRequestParts<AppState> for InRun {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, state: &AppState) -> Result<InRun, ApiError> {
-        let InSharedRun { run, is_guest, .. } =
-            InSharedRun::from_request_parts(parts, state).await?;
-        if is_guest { Err(ApiError::withheld()) } else { Ok(InRun(run)) }
+        let run = named_run(parts, state).await?;
+        let caller = parts.extensions.get::<Caller>().filter(|caller| !caller.is_restricted);
+        caller.map(|_| InRun(run)).ok_or_else(ApiError::withheld)
     }
+}
+
+async fn named_run(parts: &mut Parts, state: &AppState) -> Result<RunDir, ApiError> {
+    let params = axum::extract::RawPathParams::from_request_parts(parts, state)
+        .await
+        .map_err(|e| ApiError::bad_request(e.body_text(), "Take the id from the list of runs."))?;
+    let of = |wanted: &str| {
+        params.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value).unwrap_or_default()
+    };
+    let id = RunId::new(of("name"), of("time"))?;
+    Ok(state.store.run_dir(&id)?)
 }
 
 /// The same for any caller who may see the run.
@@ -43,11 +54,17 @@ pub(crate) struct InSharedRun {
     _copy: Option<Arc<SharedCopy>>,
 }
 
-/// An upload has no plan, and a run that has not begun has no history. Without either, nothing says what is private.
+/// The filter for public exports of a run.
 pub(crate) fn filter_of(run: &RunDir) -> Result<Filter, ApiError> {
+    filter_for(run, Audience::Public)
+}
+
+/// An upload has no plan, and a run that has not begun has no history. Without either, nothing says what is private.
+pub(crate) fn filter_for(run: &RunDir, audience: Audience) -> Result<Filter, ApiError> {
     match (run.header(), run.plan::<Value>()) {
         (Ok(header), Ok(plan)) if header.is_some() || plan.is_some() => {
-            Ok(Filter::of(&header.unwrap_or_default(), &plan.unwrap_or_default()))
+            let (header, plan) = (header.unwrap_or_default(), plan.unwrap_or_default());
+            Ok(Filter::new(&header, &plan, audience, Redaction::default()))
         }
         _ => Err(ApiError::withheld()),
     }
@@ -67,19 +84,7 @@ impl FromRequestParts<AppState> for InSharedRun {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, state: &AppState) -> Result<Self, ApiError> {
-        let params =
-            axum::extract::RawPathParams::from_request_parts(parts, state).await.map_err(|e| {
-                ApiError::bad_request(e.body_text(), "Take the id from the list of runs.")
-            })?;
-        let of = |wanted: &str| {
-            params
-                .iter()
-                .find(|(name, _)| *name == wanted)
-                .map(|(_, value)| value)
-                .unwrap_or_default()
-        };
-        let id = RunId::new(of("name"), of("time"))?;
-        let run = state.store.run_dir(&id)?;
+        let run = named_run(parts, state).await?;
         let caller = parts.extensions.get::<Caller>().ok_or_else(ApiError::withheld)?;
         let (is_guest, mut state) = (caller.is_restricted, state.clone());
         let filter = if is_guest { filter_of(&run)? } else { Filter::including_private() };

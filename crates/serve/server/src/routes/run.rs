@@ -58,7 +58,10 @@ pub(crate) async fn detail(
     let own = Filter::for_team(&json!(loaded.header), &json!(loaded.plan));
     // A share link has its own filter, or was made to include everything.
     if caller.only.is_none() {
-        private_text::filter_plans(&mut loaded);
+        private_text::filter_for_team(&mut loaded);
+    }
+    if is_guest {
+        private_text::filter_plans(&mut loaded, &filter);
     }
     let mut summary = loaded.summary;
     let report = loaded.report.and_then(|report| match serde_json::from_value(report) {
@@ -86,12 +89,8 @@ pub(crate) async fn detail(
 }
 
 impl Detail {
-    /// As a share link shows it.
+    /// As a share link shows it. Its plan and its header are filtered already.
     fn through(mut self, filter: &Filter) -> Detail {
-        let mut plan = json!(self.plan);
-        filter.plan(&mut plan);
-        let mut header = self.header.and_then(|fields| serde_json::from_value(fields.into()).ok());
-        header.iter_mut().for_each(|header| filter.header(header));
         self.files.retain(|file| file.path == "history.jsonl");
         self.nodes.retain(|_| !filter.withholds_logs());
         // The address names a host of the team.
@@ -99,8 +98,6 @@ impl Detail {
         filter.json(&mut self.summary);
         Detail {
             report: self.report.map(|report| filter.report(&report).into_owned()),
-            plan: object(plan),
-            header: object(json!(header)),
             private: None,
             path: self.summary["id"].as_str().unwrap_or_default().to_owned(),
             ..self

@@ -313,7 +313,7 @@ pub(crate) async fn compare(
         Ok::<_, perjury_store::StoreError>((store.load(&ids.0)?, store.load(&ids.1)?))
     });
     let (mut a, mut b) = both.await??;
-    [&mut a, &mut b].into_iter().for_each(crate::private_text::filter_plans);
+    [&mut a, &mut b].into_iter().for_each(crate::private_text::filter_for_team);
     Ok(Json(side_by_side(a, b)))
 }
 

@@ -54,6 +54,11 @@ impl Pause {
     }
 }
 
+/// A failure without a response.
+fn failed(why: String) -> (Failure, Option<u16>) {
+    (Failure { why, retry_after: None }, None)
+}
+
 impl Receiver {
     /// Fails for an address that others could read, since it usually holds a token.
     pub(crate) fn new(outbox: Outbox, url: &str) -> Result<Receiver, String> {
@@ -70,9 +75,7 @@ impl Receiver {
 
     /// Posts a message that cannot be kept on disk. Returns whether it was accepted.
     pub(super) fn send_now(&self, message: &impl serde::Serialize) -> bool {
-        let request = self.agent.post(&*self.url).header("Content-Type", "application/json");
-        let answer = serde_json::to_vec(message).ok().and_then(|body| request.send(&body).ok());
-        answer.is_some_and(|answer| answer.status().is_success())
+        serde_json::to_vec(message).is_ok_and(|body| self.post(&body, &Utc::now).is_ok())
     }
 
     /// Writes messages with `watch` and delivers them, for ever. Of several servers on one store, one does so until it ends.
@@ -120,7 +123,9 @@ impl Receiver {
         let Some(message) = next.filter(|_| is_due(&self.pause) && asked <= Some(now)) else {
             return false;
         };
-        let outcome = self.post(message, clock);
+        let body =
+            fs::read(&message.path).map_err(|error| failed(format!("cannot read it: {error}")));
+        let outcome = body.and_then(|body| self.post(&body, clock));
         if let Err(error) = self.settle(message, outcome, clock()) {
             tracing::error!(%error, "cannot update the outbox");
             self.pause.lengthen(clock());
@@ -131,14 +136,11 @@ impl Receiver {
     /// A failure comes with the status of its response, if there was one.
     fn post(
         &self,
-        message: &Waiting,
+        body: &[u8],
         clock: &dyn Fn() -> DateTime<Utc>,
     ) -> Result<(), (Failure, Option<u16>)> {
-        let failed = |why: String| (Failure { why, retry_after: None }, None);
-        let body =
-            fs::read(&message.path).map_err(|error| failed(format!("cannot read it: {error}")))?;
         let request = self.agent.post(&*self.url).header("Content-Type", "application/json");
-        let response = request.send(&body).map_err(|error| {
+        let response = request.send(body).map_err(|error| {
             failed(
                 https::untrusted(&error)
                     .unwrap_or_else(|| error.to_string().replace(&*self.url, "it")),
