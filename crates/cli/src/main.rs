@@ -37,7 +37,9 @@ mod text_or_json;
 use clap::{FromArgMatches, Parser, Subcommand};
 use nix::sys::signal::{Signal, raise};
 use std::process::ExitCode;
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 
 /// glibc's allocator keeps a pool for each of the many threads that librdkafka starts with every client, and gives little of
 /// it back: a run of hours grows. jemalloc gives back what is free; `crates/core/platform/src/spill/tuning.rs` says how soon.
@@ -226,10 +228,10 @@ fn start_logs(args: &Args) {
         (1, _) => "info,librdkafka=off",
         _ => "debug",
     };
-    let filter = EnvFilter::try_from_env("PERJURY_LOG").unwrap_or_else(|_| EnvFilter::new(default));
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
+    let given = std::env::var("PERJURY_LOG").ok().and_then(|text| text.parse().ok());
+    let filter: Targets = given.or_else(|| default.parse().ok()).unwrap_or_default();
+    let lines = tracing_subscriber::fmt::layer()
         .with_ansi(output::stderr_has_colour())
-        .with_writer(|| progress::AboveBar)
-        .init();
+        .with_writer(|| progress::AboveBar);
+    tracing_subscriber::registry().with(filter).with(lines).init();
 }

@@ -8,7 +8,9 @@ use std::process::ExitCode;
 
 use perjury_testbed::{DEFAULT_LOG_FILTER, NodeConfig, NodeError, run_node};
 use tokio::signal::unix::{SignalKind, signal};
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::util::SubscriberInitExt;
 
 fn config_path() -> Option<PathBuf> {
     let mut args = std::env::args_os().skip(1);
@@ -32,10 +34,10 @@ async fn run(path: PathBuf) -> Result<(), NodeError> {
 #[expect(clippy::print_stderr, reason = "the one place where the process speaks to its user")]
 #[tokio::main]
 async fn main() -> ExitCode {
-    let filter =
-        EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(DEFAULT_LOG_FILTER));
-    let subscriber = tracing_subscriber::fmt().with_env_filter(filter).with_ansi(false);
-    subscriber.with_writer(std::io::stderr).init();
+    let given = std::env::var("RUST_LOG").ok().and_then(|text| text.parse().ok());
+    let filter: Targets = given.or_else(|| DEFAULT_LOG_FILTER.parse().ok()).unwrap_or_default();
+    let lines = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(std::io::stderr);
+    tracing_subscriber::registry().with(filter).with(lines).init();
     let Some(path) = config_path() else {
         eprintln!("usage: perjury-testbed-node --config FILE");
         return ExitCode::from(2);
