@@ -21,7 +21,8 @@ impl StoredAudit {
         }
         let name = name.to_str()?;
         let campaigns = CampaignStore::open(Arc::new(Store::open(store).ok()?)).ok()?;
-        let is_meant = |one: &Campaign| one.audit.is_some() && (one.id == name || one.name == name);
+        let is_meant =
+            |one: &Campaign| one.search.audit.is_some() && (one.id == name || one.name == name);
         let campaign = campaigns.list().into_iter().find(is_meant)?;
         Some(StoredAudit { campaigns, campaign })
     }

@@ -87,7 +87,7 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
             .chain(&row.remark)
             .flat_map(|text| wrapped(text, COLUMNS - NAME - STANDING));
         let told = told.collect::<Vec<_>>().join(&format!("\n{:1$}", "", NAME + STANDING));
-        lines.push(format!("{:NAME$}{}{told}", capital(row.name), standing(row)));
+        lines.push(format!("{:NAME$}{}{told}", capital(&row.name), standing(row)));
     }
     lines.push(String::new());
     let spent = style::span(Duration::from_millis(card.spent_ms));

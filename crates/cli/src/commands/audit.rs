@@ -6,8 +6,6 @@ use crate::known::Known;
 use crate::{output, scorecard, stores};
 use anyhow::{Context, Result};
 use clap::Arg;
-use nix::sys::resource::{UsageWho, getrusage};
-use nix::sys::time::TimeValLike;
 use perjury_campaign::audit::{AuditPlan, DECIDED_BY_AUDIT, Scorecard, markdown};
 use perjury_campaign::{Campaign, CampaignPlan, CampaignStore, Matrix, Seeds};
 use perjury_checker::Verdict;
@@ -125,8 +123,7 @@ fn print(args: &Args, cards: &[Scorecard]) -> Result<Verdict> {
         (Form::Json, [card]) => {
             let mut card = json!(card);
             if args.show.is_none() {
-                let used = getrusage(UsageWho::RUSAGE_CHILDREN)?;
-                card["cpu_ms"] = json!((used.user_time() + used.system_time()).num_milliseconds());
+                card["cpu_ms"] = json!(perjury_campaign::cpu_ms_of_children());
             }
             serde_json::to_string_pretty(&card)?
         }

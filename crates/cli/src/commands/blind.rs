@@ -5,7 +5,7 @@ use crate::exit;
 use crate::output;
 use crate::signals::stop_on_signal;
 use anyhow::Result;
-use perjury_campaign::audit::blind::{Blind, Found, median};
+use perjury_campaign::calibrate::blind::{Blind, Found, median};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -17,7 +17,8 @@ pub(super) fn run(blind: &Blind, as_json: bool, quiet: bool) -> Result<ExitCode>
     let all = runtime.block_on(async {
         let stop = CancellationToken::new();
         stop_on_signal(stop.clone());
-        stop.run_until_cancelled(blind.run(&Stderr { quiet })).await
+        let all = blind.run(&stop, &Stderr { quiet }).await;
+        (!stop.is_cancelled()).then_some(all)
     });
     let Some(all) = all else { return Ok(ExitCode::from(exit::UNKNOWN)) };
     let (wall, cpu) = (median(&all, |one| one.spent_ms), median(&all, |one| one.cpu_ms));

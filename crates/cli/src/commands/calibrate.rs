@@ -5,22 +5,29 @@ use super::run::Stderr;
 use crate::exit::{self, usage};
 use crate::output;
 use crate::signals::stop_on_signal;
-use crate::stores;
-use anyhow::Result;
+use crate::{stores, style};
+use anyhow::{Context, Result};
 use chrono::Utc;
-use perjury_campaign::audit::blind::Blind;
+use perjury_campaign::audit::AuditPlan;
 use perjury_campaign::audit::real::Real;
+use perjury_campaign::calibrate::blind::Blind;
 use perjury_campaign::calibrate::{
-    Calibration, CalibrationError, CalibrationRunner, Calibrations, Design, summarise, text,
+    Calibration, CalibrationError, Calibrations, Design, Outcome, summarise, text,
 };
-use perjury_run::{Author, Clusters, Console, Settings, Span};
+use perjury_campaign::{Campaign, CampaignStore, Queue, Until};
+use perjury_run::{Author, CheckConfig, Clusters, Console, Settings, Span};
+use perjury_store::{RunId, Store};
 use perjury_testbed::Bug;
+use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
+/// How often progress is printed.
+const PRINT_EVERY: Duration = Duration::from_secs(2);
 /// Runs at a time for each core. A run waits most of its time, but its three nodes and its clients take CPU time even then.
 const RUNS_PER_CORE: usize = 3;
 /// Audits of the correct cluster in a blind calibration, and the most audits that it may have.
@@ -145,9 +152,6 @@ fn blind(args: &Args, quiet: bool) -> Result<Blind> {
     let of_bugs = (0..args.seeds.unwrap_or(1).min(AUDITS_MAX as u64 + 1))
         .flat_map(|_| bugs.iter().copied().map(Some));
     let all = of_bugs.chain(std::iter::repeat_n(None, args.clean.unwrap_or(CLEAN_AUDITS)));
-    let mut options =
-        Vec::from_iter(args.time_limit.map(|limit| format!("--time-limit={}ms", limit.millis())));
-    options.extend(args.by_clock.then(|| "--by-clock".to_owned()));
     // An audit's runs have the seeds after its own.
     let audits: Vec<_> =
         all.zip((0..).map(|n: u64| seed.wrapping_add(n * 1_000))).take(AUDITS_MAX + 1).collect();
@@ -158,7 +162,12 @@ fn blind(args: &Args, quiet: bool) -> Result<Blind> {
         program: std::env::current_exe()?,
         stores: args.store.join(".blind").join(Utc::now().format("%Y%m%dT%H%M%S%.3fZ").to_string()),
         audits,
-        options,
+        plan: AuditPlan {
+            time_limit: args.time_limit,
+            fail_fast: true,
+            by_clock: args.by_clock,
+            ..AuditPlan::default()
+        },
         parallel: args.parallel.map_or(1, NonZeroUsize::get),
         keep: args.keep,
     })
@@ -195,35 +204,92 @@ fn make(args: &Args, calibrations: &Calibrations, quiet: bool) -> Result<Calibra
     let console = Stderr { quiet };
     let id = match &args.resume {
         Some(id) => named(calibrations, id)?,
-        None => {
-            let design = design(args)?;
-            design.trials().map_err(|e| usage(e.to_string()))?;
-            calibrations.create(&design, Utc::now())?
-        }
+        None => calibrations.create(&design(args)?, Utc::now()).map_err(to_usage_error)?,
     };
-    let design = calibrations.design(&id).map_err(to_usage_error)?;
+    let Some((campaigns, campaign)) = calibrations.campaign(&id).map_err(to_usage_error)? else {
+        return calibrations.load(&id).map_err(to_usage_error);
+    };
+    let design = &campaign.search.calibration.as_ref().context("it is not a calibration")?.design;
     let before = calibrations.load(&id).map_or(0, |c| c.took_ms);
     let parallel = args.parallel.map_or_else(default_parallel, NonZeroUsize::get);
     console.print(&format!("calibration {id}"));
     console.print(&format!("seed        {}", design.seed));
-    let runner = CalibrationRunner { program: std::env::current_exe()?, parallel, keep: args.keep };
     let began = Instant::now();
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let outcomes = runtime.block_on(async {
-        let stop = CancellationToken::new();
-        stop_on_signal(stop.clone());
-        runner.run(calibrations, &id, &stop, &console).await
-    });
-    let took = millis(began.elapsed()).saturating_add(before);
-    let outcomes = outcomes.map_err(to_usage_error)?;
-    let calibration = summarise(&id, &design, &outcomes, Utc::now(), (took, parallel));
+    let ended = execute(&campaigns, &campaign, (parallel, args.keep), &console)?;
+    let took = Span(began.elapsed()).millis().saturating_add(before);
+    let calibration = summarise(&id, design, outcomes(&ended), Utc::now(), (took, parallel));
     calibrations.save(&calibration)?;
     console.print(&format!("kept in     {}", calibrations.path(&id)?.display()));
     Ok(calibration)
 }
 
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
+fn outcomes(campaign: &Campaign) -> &[Outcome] {
+    campaign.search.calibration.as_ref().map(|trials| &trials.outcomes[..]).unwrap_or_default()
+}
+
+/// Has a queue execute the rest of a calibration's campaign, and returns that when it is over or a signal has come.
+fn execute(
+    campaigns: &CampaignStore,
+    campaign: &Campaign,
+    (parallel, keep): (usize, bool),
+    console: &Stderr,
+) -> Result<Campaign> {
+    let executor =
+        super::campaign::executor(campaigns.store().root(), Arc::default(), BTreeSet::new())?;
+    let queue = Queue::new(campaigns.clone(), Arc::new(executor), CheckConfig::default())
+        .in_parallel(parallel);
+    let (began, before) = (Instant::now(), outcomes(campaign).len());
+    tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
+        let (stop, until) = (CancellationToken::new(), Until::Over(campaign.id.clone()));
+        stop_on_signal(stop.clone());
+        let mut work = std::pin::pin!(queue.work(&stop, &until));
+        let mut told = before;
+        loop {
+            let worked = tokio::time::timeout(PRINT_EVERY, &mut work).await.ok();
+            let now = campaigns.load(&campaign.id)?;
+            let new = outcomes(&now).get(told..).unwrap_or_default();
+            for outcome in new {
+                outcome.surprise().iter().for_each(|line| console.print(line));
+                delete_runs(campaigns.store(), &now, outcome, keep);
+            }
+            if !new.is_empty() {
+                told += new.len();
+                console.print(&progress(&now, told - before, began.elapsed()));
+            }
+            if let Some(worked) = worked {
+                worked?;
+                return anyhow::Ok(now);
+            }
+        }
+    })
+}
+
+/// Deletes the attempts at an outcome that were cut short, and its run unless that is of interest.
+fn delete_runs(store: &Store, campaign: &Campaign, outcome: &Outcome, keep: bool) {
+    let Some(run) = campaign.runs.iter().find(|run| run.summary == outcome.key) else { return };
+    let needless = run.run.iter().filter(|_| !keep && !outcome.is_unexpected());
+    for id in needless.chain(&run.earlier).filter_map(|id| id.parse::<RunId>().ok()) {
+        if let Err(error) = store.remove_run(&id) {
+            tracing::warn!(%error, "cannot delete a run of the calibration");
+        }
+    }
+}
+
+/// The progress line, given how long it `took` to make so many runs.
+fn progress(campaign: &Campaign, made: usize, took: Duration) -> String {
+    let (outcomes, counts) = (outcomes(campaign), campaign.counts());
+    let of = |bugs: bool| {
+        let runs = outcomes.iter().filter(move |outcome| outcome.bug.is_some() == bugs);
+        format!("{} of {}", runs.clone().filter(|outcome| outcome.found()).count(), runs.count())
+    };
+    let (done, left) = (outcomes.len(), counts.queued + counts.running);
+    format!(
+        "{done} of {} runs · bug found in {} · correct cluster accused in {} · {} to go",
+        done + left,
+        of(true),
+        of(false),
+        style::span(took.mul_f64(left as f64 / made as f64))
+    )
 }
 
 fn default_parallel() -> usize {

@@ -1,13 +1,14 @@
 //! A campaign and its runs, as `campaign.json` has them.
 
-use crate::audit::Audit;
 use crate::matrix::{Resolved, setting_of};
+use crate::search::Searches;
 use crate::shards::{LocalShard, Place, Shards};
-use crate::shrink::Shrink;
 use chrono::{DateTime, Utc};
-use perjury_store::{Estimate, Provenance, Purpose};
+use perjury_store::{Estimate, Provenance, Purpose, RunDir, Store};
 use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
 
 /// The state of a campaign.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -46,6 +47,11 @@ impl CampaignState {
     /// Whether the campaign has ended.
     pub fn is_over(self) -> bool {
         !matches!(self, CampaignState::Queued | CampaignState::Running | CampaignState::Paused)
+    }
+
+    /// Whether it has ended, and no shard can add to it any more.
+    pub(crate) fn is_final(self) -> bool {
+        self.is_over() && self != CampaignState::Incomplete
     }
 }
 
@@ -121,6 +127,11 @@ impl CampaignRun {
         }
     }
 
+    /// Its directory, if that exists.
+    pub(crate) fn dir(&self, store: &Store) -> Option<RunDir> {
+        store.run_dir(&self.run.as_ref()?.parse().ok()?).ok()
+    }
+
     /// Its setting: what it shares with runs that differ only in seed and repeat.
     pub fn setting(&self) -> &str {
         setting_of(&self.summary)
@@ -142,12 +153,9 @@ pub struct Campaign {
     pub rerun_interrupted: bool,
     /// Its runs, in execution order.
     pub runs: Vec<CampaignRun>,
-    /// The state of an audit, which adds each round of runs when the one before has ended.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub audit: Option<Box<Audit>>,
-    /// The state of a search for a smaller experiment, which adds one run after the other.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub shrink: Option<Box<Shrink>>,
+    /// What chooses its runs.
+    #[serde(flatten)]
+    pub search: Searches,
     /// The build and the CI job of its runs. If it verifies fixes for another campaign, that one's identifier is here too.
     #[serde(default)]
     pub provenance: Provenance,
@@ -163,6 +171,9 @@ pub struct Campaign {
     /// Present if other machines execute it, and upload their runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<Shards>,
+    /// The file with the result of its search, if it had ended and stored one when it was loaded.
+    #[serde(skip)]
+    pub result: Option<PathBuf>,
 }
 
 /// The number of a campaign's runs by state and by verdict.
@@ -193,43 +204,48 @@ impl Campaign {
     /// A campaign of these runs. It gets its identifier when it is stored.
     #[must_use]
     pub fn new(name: &str, runs: &[Resolved], now: DateTime<Utc>) -> Campaign {
-        let audit = runs.first().and_then(|run| run.audit.clone());
-        let shrink = runs.first().and_then(|run| run.shrink.clone());
+        let search = runs.first().map(|run| run.search.clone()).unwrap_or_default();
         Campaign {
             id: String::new(),
             name: name.to_owned(),
             state: CampaignState::Queued,
             created: now,
-            rerun_interrupted: audit.is_some() || shrink.is_some(),
+            rerun_interrupted: !search.is_fixed(),
             runs: runs.iter().enumerate().map(CampaignRun::queued).collect(),
-            audit,
-            shrink,
+            search,
             provenance: Provenance::default(),
             replays: None,
             problem: None,
             shard: None,
             shards: None,
+            result: None,
         }
     }
 
     /// Where one of its runs comes from.
     pub(crate) fn provenance_of(&self, run: &CampaignRun) -> Provenance {
-        let is_repetition = self.audit.as_ref().is_some_and(|audit| audit.is_repetition(run.index));
-        let purpose = match &self.shrink {
-            Some(_) => Purpose::Shrink,
-            None if is_repetition || run.replay_of.is_some() => Purpose::Replay,
-            None => Purpose::Test,
+        let mut provenance = Provenance {
+            campaign: self.provenance.campaign.clone().or_else(|| Some(self.id.clone())),
+            purpose: if run.replay_of.is_some() { Purpose::Replay } else { Purpose::Test },
+            replay_of: run.replay_of.clone(),
+            ..self.provenance.clone()
         };
-        let campaign = self.provenance.campaign.clone().or_else(|| Some(self.id.clone()));
-        let replay_of =
-            self.shrink.as_ref().map(|shrink| shrink.run.clone()).or(run.replay_of.clone());
-        Provenance { campaign, purpose, replay_of, ..self.provenance.clone() }
+        self.search.get().label(run.index, &mut provenance);
+        provenance
+    }
+
+    /// What its search stored when it ended. A damaged file counts as none, since the state of the search is still there.
+    pub(crate) fn stored_result<T: DeserializeOwned>(&self) -> Option<T> {
+        let path = self.result.as_ref()?;
+        serde_json::from_slice(&std::fs::read(path).ok()?)
+            .inspect_err(|error| tracing::warn!(%error, ?path, "ignoring a stored result"))
+            .ok()
     }
 
     /// Whether it only repeats or shrinks earlier runs.
     #[must_use]
     pub fn is_repetition(&self) -> bool {
-        self.shrink.is_some() || self.runs.iter().any(|run| run.replay_of.is_some())
+        self.search.shrink.is_some() || self.runs.iter().any(|run| run.replay_of.is_some())
     }
 
     /// Which of its shards have not finished, as a sentence; `None` if it lacks nothing.

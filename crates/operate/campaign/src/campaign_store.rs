@@ -1,13 +1,13 @@
 //! Campaigns on disk: `<store>/.campaigns/<id>/` with `plan.toml` (the submitted plan), `plans.json` (the resolved plan
-//! of each run), `campaign.json` (its progress; written only by the executor) and `wanted` (the requested state; written
-//! by any process). Every file is replaced atomically.
+//! of each run), `campaign.json` (its progress; written only by the executor), `wanted` (the requested state; written
+//! by any process) and `result.json` (such as the scorecard of an audit that has ended). Every file is replaced atomically.
 
 use crate::campaign::{Campaign, CampaignRun, CampaignState, RequestedState, RunState};
 use crate::matrix::Resolved;
 use chrono::{DateTime, Utc};
 use perjury_run::RunPlan;
 use perjury_store::{RunId, Store, StoreError, create_private, free_name, write_json, write_whole};
-use serde_json::Value;
+use serde_json::value::RawValue;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,6 +18,8 @@ pub const UNFINISHED_MAX: usize = 64;
 pub const QUEUED_RUNS_MAX: usize = 20_000;
 /// The file that the executor keeps locked.
 const EXECUTOR_LOCK: &str = "executor.lock";
+/// The file with the result of a search.
+pub(crate) const RESULT: &str = "result.json";
 
 /// Why an operation on campaigns failed.
 #[derive(Debug, thiserror::Error)]
@@ -266,9 +268,11 @@ impl CampaignStore {
     /// [`CampaignStoreError::NoSuchCampaign`] or [`CampaignStoreError::Json`].
     pub fn load(&self, id: &str) -> Result<Campaign, CampaignStoreError> {
         let mut campaign: Campaign = self.read(id, "campaign.json")?;
-        if !campaign.state.is_over() || campaign.state == CampaignState::Incomplete {
+        if !campaign.state.is_final() {
             campaign.update_state(self.requested_state(id));
         }
+        let result = self.path(id)?.join(RESULT);
+        campaign.result = (campaign.state.is_final() && result.exists()).then_some(result);
         Ok(campaign)
     }
 
@@ -297,25 +301,25 @@ impl CampaignStore {
         self.read(id, "plans.json")
     }
 
-    /// The resolved plan of one of its runs.
-    ///
-    /// # Errors
-    /// [`CampaignStoreError::NoSuchCampaign`] or [`CampaignStoreError::Json`].
-    pub fn plan(&self, id: &str, index: usize) -> Result<Value, CampaignStoreError> {
-        let mut plans: Vec<Value> = self.read(id, "plans.json")?;
+    /// The resolved plan of one of its runs. It stays text, since parsing thousands of others would delay each run.
+    pub(crate) fn plan(&self, id: &str, index: usize) -> Result<Box<RawValue>, CampaignStoreError> {
+        let mut plans: Vec<Box<RawValue>> = self.read(id, "plans.json")?;
         if index >= plans.len() {
             return Err(CampaignStoreError::NoSuchCampaign { id: format!("{id}, run {index}") });
         }
         Ok(plans.swap_remove(index))
     }
 
-    /// Adds the next round of an audit, or the next run of a shrink. Its plans are saved at once, and count when the campaign is saved too.
+    /// Adds the next runs of its search, once all earlier ones have ended. Their plans are saved at once, and count when the campaign is
+    /// saved too.
     pub(crate) fn extend(&self, campaign: &mut Campaign) -> Result<(), CampaignStoreError> {
+        let counts = campaign.counts();
+        if counts.queued + counts.running > 0 || campaign.search.is_fixed() {
+            return Ok(());
+        }
         let mut plans = self.plans(&campaign.id)?;
         plans.truncate(campaign.runs.len());
-        let mut next = campaign.audit.as_mut().map(|audit| audit.next(&plans)).unwrap_or_default();
-        next.extend(campaign.shrink.as_mut().and_then(|shrink| shrink.next(&plans)));
-        for run in next {
+        for run in campaign.search.get_mut().next(&plans) {
             campaign.runs.push(CampaignRun::queued((plans.len(), &run)));
             plans.push(run.plan);
         }
@@ -324,12 +328,26 @@ impl CampaignStore {
 
     /// Saves its progress. Only the executor does.
     pub(crate) fn save(&self, campaign: &Campaign) -> Result<(), CampaignStoreError> {
+        self.conclude(campaign)?;
         Ok(write_json(&self.path(&campaign.id)?.join("campaign.json"), campaign)?)
+    }
+
+    /// Stores the result of a campaign that has just ended for good. An executor that has finished one more run while another process
+    /// cancelled the campaign replaces the result which that process stored.
+    fn conclude(&self, campaign: &Campaign) -> Result<(), CampaignStoreError> {
+        if campaign.state.is_final()
+            && campaign.result.is_none()
+            && let Some(result) = campaign.search.get().result(campaign)
+        {
+            write_json(&self.path(&campaign.id)?.join(RESULT), &result)?;
+        }
+        Ok(())
     }
 
     /// Whether the saved state differs from the one that follows from the requested state.
     pub(crate) fn is_unsaved(&self, campaign: &Campaign) -> bool {
-        self.read::<Campaign>(&campaign.id, "campaign.json").is_ok_and(|saved| saved != *campaign)
+        let saved = self.read::<Campaign>(&campaign.id, "campaign.json");
+        saved.is_ok_and(|saved| saved.state != campaign.state)
     }
 
     /// Requests a state for the campaign. A cancelled campaign stays cancelled.
@@ -354,6 +372,8 @@ impl CampaignStore {
                 .iter()
                 .try_for_each(|replays| self.request(replays, wanted).map(drop))?;
             write_whole(&self.path(id)?.join("wanted"), wanted.as_str().as_bytes())?;
+            // Without a run in progress a cancel takes effect at once, and no executor may ever see it.
+            self.conclude(&self.load(id)?)?;
         }
         self.load(id)
     }
@@ -376,7 +396,7 @@ impl CampaignStore {
         }
     }
 
-    fn read<T: serde::de::DeserializeOwned>(
+    pub(crate) fn read<T: serde::de::DeserializeOwned>(
         &self,
         id: &str,
         file: &str,

@@ -2,14 +2,17 @@
 //! service.
 
 use async_trait::async_trait;
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike;
 use parking_lot::Mutex;
 use perjury_run::{Access, MachineClusters, RunPlan};
 use perjury_store::RunDir;
 use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsStr;
 use std::path::PathBuf;
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -67,6 +70,7 @@ pub struct ProcessExecutor {
     agreed: BTreeSet<Access>,
     /// The child that has executed the last round, and waits for another.
     waiting: Mutex<Option<Running>>,
+    cpu_ms: AtomicU64,
 }
 
 impl ProcessExecutor {
@@ -78,7 +82,13 @@ impl ProcessExecutor {
         clusters: Arc<MachineClusters>,
         agreed: BTreeSet<Access>,
     ) -> Self {
-        ProcessExecutor { program, store, clusters, agreed, waiting: Mutex::default() }
+        let (waiting, cpu_ms) = Default::default();
+        ProcessExecutor { program, store, clusters, agreed, waiting, cpu_ms }
+    }
+
+    /// The CPU time of the children that have executed its rounds and ended, with their clusters.
+    pub(crate) fn cpu_ms(&self) -> u64 {
+        self.cpu_ms.load(Ordering::Relaxed)
     }
 
     fn start(&self, arguments: &[&OsStr], output: Stdio) -> Result<Running, String> {
@@ -108,7 +118,7 @@ impl ProcessExecutor {
         let mut running = waiting
             .map_or_else(|| self.start(&["--rounds-from-stdin".as_ref()], Stdio::piped()), Ok)?;
         let Some(answer) = stop.run_until_cancelled(running.ask(line)).await.flatten() else {
-            return running.end().await;
+            return running.end(&self.cpu_ms).await;
         };
         *self.waiting.lock() = Some(running);
         if answer.is_empty() { Ok(()) } else { Err(answer) }
@@ -136,7 +146,7 @@ impl Executor for ProcessExecutor {
         ];
         let mut running = self.start(&arguments, Stdio::null())?;
         stop.run_until_cancelled(running.child.wait()).await;
-        running.end().await
+        running.end(&self.cpu_ms).await
     }
 
     async fn execute_round(&self, dirs: &[RunDir], stop: &CancellationToken) -> Result<(), String> {
@@ -153,9 +163,9 @@ impl Executor for ProcessExecutor {
     async fn rest(&self) {
         let waiting = self.waiting.lock().take();
         if let Some(running) = waiting
-            && let Err(why) = running.end().await
+            && let Err(why) = running.end(&self.cpu_ms).await
         {
-            tracing::warn!(why, "the cluster of an audit did not end well");
+            tracing::warn!(why, "the cluster of the last round did not end well");
         }
     }
 }
@@ -178,10 +188,11 @@ impl Running {
     }
 
     /// Tells it to stop, and waits until it has.
-    async fn end(mut self) -> Result<(), String> {
+    async fn end(mut self, cpu_ms: &AtomicU64) -> Result<(), String> {
         drop(self.lifeline);
-        let status =
-            ended(&mut self.child).await.map_err(|e| format!("cannot wait for the run: {e}"))?;
+        let status = ended(&mut self.child, cpu_ms)
+            .await
+            .map_err(|e| format!("cannot wait for the run: {e}"))?;
         let said: Vec<String> = match self.said {
             Some(lines) => lines.await.unwrap_or_default().into(),
             None => Vec::new(),
@@ -196,14 +207,33 @@ impl Running {
 }
 
 /// Waits for a child whose standard input is closed; one that does not end is killed, and its guard ends its cluster.
-async fn ended(child: &mut Child) -> std::io::Result<std::process::ExitStatus> {
-    match tokio::time::timeout(STOP_TIME_MAX, child.wait()).await {
-        Ok(status) => status,
-        Err(_) => {
-            child.start_kill()?;
-            child.wait().await
-        }
+async fn ended(child: &mut Child, cpu_ms: &AtomicU64) -> std::io::Result<ExitStatus> {
+    if let Ok(status) = tokio::time::timeout(STOP_TIME_MAX, reaped(child, cpu_ms)).await {
+        return status;
     }
+    child.start_kill()?;
+    reaped(child, cpu_ms).await
+}
+
+/// Waits for a child, and adds its CPU time to `cpu_ms`. The system tells only the sum over all children that have been reaped, so they
+/// take turns.
+async fn reaped(child: &mut Child, cpu_ms: &AtomicU64) -> std::io::Result<ExitStatus> {
+    static TURN: Mutex<()> = Mutex::new(());
+    let mut waiting = std::pin::pin!(child.wait());
+    std::future::poll_fn(|context| {
+        let (_turn, before) = (TURN.lock(), cpu_ms_of_children());
+        let polled = waiting.as_mut().poll(context);
+        cpu_ms.fetch_add(cpu_ms_of_children().saturating_sub(before), Ordering::Relaxed);
+        polled
+    })
+    .await
+}
+
+/// The CPU time of all children of this process that have ended, and of theirs, in milliseconds.
+#[must_use]
+pub fn cpu_ms_of_children() -> u64 {
+    getrusage(UsageWho::RUSAGE_CHILDREN)
+        .map_or(0, |used| (used.user_time() + used.system_time()).num_milliseconds().unsigned_abs())
 }
 
 async fn last_lines(reader: impl tokio::io::AsyncBufRead + Unpin) -> VecDeque<String> {

@@ -2,6 +2,7 @@
 //!
 //! A campaign is a plan file that expands into runs ([`CampaignPlan`]), a folder in the store ([`CampaignStore`]) and an entry in the
 //! single queue ([`Queue`]), whose executor starts each run as a child process ([`ProcessExecutor`]). `perjury_run` defines a single run.
+//! Matrices, audits, shrinking and calibrations differ only in the search that chooses their runs ([`Searches`]).
 
 pub mod audit;
 pub mod calibrate;
@@ -19,6 +20,7 @@ mod overview;
 mod public_plan;
 mod queue;
 mod retention;
+mod search;
 pub mod shards;
 pub mod shrink;
 mod submission;
@@ -32,7 +34,7 @@ pub use campaign_store::{
 pub use deleted_runs::trend;
 pub use digest::{Digest, DigestEntry, EntryKind};
 pub use examples::{EXAMPLE_PLANS, ExamplePlan};
-pub use executor::{Executor, INSTALL, ProcessExecutor};
+pub use executor::{Executor, INSTALL, ProcessExecutor, cpu_ms_of_children};
 pub use findings::DescribedFinding;
 pub use grid::{BuildGrid, runs_of_promise};
 pub use matrix::{
@@ -43,6 +45,7 @@ pub use overview::{Before, Cell, Column, Facts, Overview, RunFacts, Setting, Set
 pub use public_plan::public_plan;
 pub use queue::{Change, Queue, Until};
 pub use retention::{Pruned, policy, prune};
+pub use search::Searches;
 pub use submission::Submission;
 pub use timetable::{Timetable, TimetableError, Timetables};
 pub use verification::Replays;

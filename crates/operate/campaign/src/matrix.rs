@@ -3,9 +3,10 @@
 //! The runs are cluster × version × workload × faults × client settings × seeds × repeats. Repeats are outermost, then
 //! seeds, so that a campaign that is cancelled half-way has tried every cell.
 
-use crate::audit::{Audit, AuditPlan};
+use crate::audit::AuditPlan;
 use crate::nearest;
-use crate::shrink::{Shrink, ShrinkPlan};
+use crate::search::Searches;
+use crate::shrink::ShrinkPlan;
 use perjury_run::{Author, Overrides, ResolveContext, RunPlan, Settings};
 use perjury_store::{BadId, Provenance, Retention, RunId, Store};
 use perjury_worker::plan::Workload;
@@ -195,12 +196,16 @@ pub struct Resolved {
     pub seed: u64,
     /// Its plan.
     pub plan: RunPlan,
-    /// The audit that begins with it, and chooses the runs after it.
+    /// The search that begins with it, and chooses the runs after it.
     #[serde(skip)]
-    pub audit: Option<Box<Audit>>,
-    /// The same for the search for a smaller experiment.
-    #[serde(skip)]
-    pub shrink: Option<Box<Shrink>>,
+    pub search: Searches,
+}
+
+impl Resolved {
+    pub(crate) fn new(summary: String, plan: RunPlan) -> Resolved {
+        let (name, seed) = (plan.name.clone(), plan.worker.seed);
+        Resolved { name, summary, seed, plan, search: Searches::default() }
+    }
 }
 
 /// Returns the plan of an earlier run for [`CampaignPlan::replay`], or an error message if there is none.
@@ -404,13 +409,8 @@ impl CampaignPlan {
         if asked.author == Author::Network {
             asked.clusters.admit(&plan, &BTreeSet::new()).map_err(wrong)?;
         }
-        let again = |n: u32| Resolved {
-            name: plan.name.clone(),
-            summary: format!("replay of {id} ({n} of {})", self.repeats),
-            seed: plan.worker.seed,
-            plan: plan.clone(),
-            audit: None,
-            shrink: None,
+        let again = |n: u32| {
+            Resolved::new(format!("replay of {id} ({n} of {})", self.repeats), plan.clone())
         };
         if self.repeats as usize > RUNS_MAX {
             return Err(wrong(format!("{} repeats are more than {RUNS_MAX} runs", self.repeats)));
@@ -495,7 +495,7 @@ impl CampaignPlan {
         if self.repeats > 1 {
             summary = format!("{summary} · repeat {repeat}");
         }
-        Ok(Resolved { name, summary, seed, plan, audit: None, shrink: None })
+        Ok(Resolved { name, summary, seed, plan, search: Searches::default() })
     }
 }
 

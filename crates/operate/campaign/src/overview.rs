@@ -351,11 +351,11 @@ fn remaining_ms(
 ) -> Option<u64> {
     let open = |r: &&CampaignRun| matches!(r.state, RunState::Queued | RunState::Running);
     campaign.runs.iter().find(open)?;
-    if let Some(audit) = &campaign.audit {
+    if let Some(audit) = &campaign.search.audit {
         return Some(audit.time_limit_ms().saturating_sub(audit.spent_ms()));
     }
     // A shrink queues one trial at a time, so its queue says nothing about its length.
-    if let Some(shrink) = &campaign.shrink {
+    if let Some(shrink) = &campaign.search.shrink {
         return Some(shrink.left_ms());
     }
     let here = Durations::of(campaign, facts);

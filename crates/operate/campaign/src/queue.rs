@@ -1,4 +1,4 @@
-//! The queue of campaigns and its one executor.
+//! The queue of campaigns and its one executor. It knows of a campaign's search only the trait `Search`.
 //!
 //! Crash safety comes from ordering: a run's directory is *chosen* and written into `campaign.json` before it is
 //! *created*, and a run's result is read from its directory. So after a crash there is either no directory, and the run
@@ -7,12 +7,13 @@
 use crate::campaign::{Campaign, CampaignRun, RequestedState, RunState};
 use crate::campaign_store::{CampaignStore, CampaignStoreError};
 use crate::executor::Executor;
-use crate::verification::skip_needless;
+use crate::search::{Ended, Execution};
 use chrono::Utc;
+use futures::stream::{FuturesUnordered, StreamExt};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use perjury_run::{CheckConfig, RunEnd, salvage};
-use perjury_store::{RunDir, RunId};
+use perjury_store::RunDir;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -46,11 +47,19 @@ pub enum Until {
     Over(String),
 }
 
+/// One run or one round that has ended.
+struct Made {
+    runs: Vec<usize>,
+    endings: Vec<RunEnd>,
+    took: Duration,
+}
+
 /// The campaigns of a store with their executor.
 pub struct Queue {
     campaigns: CampaignStore,
     executor: Arc<dyn Executor>,
     check_config: CheckConfig,
+    parallel: usize,
     wake: Notify,
     changes: broadcast::Sender<Change>,
 }
@@ -69,7 +78,13 @@ impl Queue {
         check_config: CheckConfig,
     ) -> Queue {
         let (changes, _) = broadcast::channel(CHANGES_KEPT);
-        Queue { campaigns, executor, check_config, wake: Notify::new(), changes }
+        Queue { campaigns, executor, check_config, parallel: 1, wake: Notify::new(), changes }
+    }
+
+    /// This queue, executing so many runs of a campaign at a time.
+    #[must_use]
+    pub fn in_parallel(self, runs: usize) -> Queue {
+        Queue { parallel: runs.max(1), ..self }
     }
 
     /// The campaigns on disk.
@@ -93,7 +108,7 @@ impl Queue {
         let _ = self.changes.send(change);
     }
 
-    /// Executes campaigns, oldest first, one run or round at a time, until `stop` is cancelled. Waits while another process
+    /// Executes campaigns, oldest first, until `stop` is cancelled. Waits while another process
     /// executes campaigns of this store.
     ///
     /// # Errors
@@ -128,13 +143,13 @@ impl Queue {
         let (mut over, mut last) = (BTreeSet::new(), None);
         while !stop.is_cancelled() {
             let next = self.next(&mut over)?;
-            // Only the next round of the same audit may find a cluster running.
-            let id = next.as_ref().map(|(campaign, _)| campaign.id.clone());
+            // Only the next round of the same campaign may find a cluster running.
+            let id = next.as_ref().map(|campaign| campaign.id.clone());
             if std::mem::replace(&mut last, id) != last {
                 self.executor.rest().await;
             }
-            if let Some((campaign, runs)) = next {
-                self.execute(campaign, &runs, stop).await?;
+            if let Some(campaign) = next {
+                self.execute(campaign, stop).await?;
                 continue;
             }
             if self.is_reached(until) {
@@ -161,16 +176,14 @@ impl Queue {
     /// Finishes the runs that an earlier executor had in progress.
     async fn recover(&self, stop: &CancellationToken) -> Result<(), CampaignStoreError> {
         for mut campaign in self.campaigns.list().into_iter().filter(is_left_to_do) {
-            let under_way: Vec<usize> = campaign
+            let mut under_way: Vec<usize> = campaign
                 .runs
                 .iter()
                 .filter(|r| r.state == RunState::Running)
                 .map(|r| r.index)
                 .collect();
-            for index in under_way {
-                let dir = chosen(&campaign.runs[index])
-                    .and_then(|id| self.campaigns.store().run_dir(&id).ok());
-                let Some(dir) = dir else {
+            for &index in &under_way {
+                let Some(dir) = campaign.runs[index].dir(self.campaigns.store()) else {
                     let run = &mut campaign.runs[index];
                     (run.state, run.run) = (RunState::Queued, None);
                     continue;
@@ -182,17 +195,14 @@ impl Queue {
                 let again = campaign.rerun_interrupted;
                 note(&mut campaign.runs[index], ending, again);
             }
-            self.advance(&mut campaign, None)?;
-            self.update(&mut campaign)?;
+            under_way.retain(|index| campaign.runs[*index].state != RunState::Queued);
+            self.advance(&mut campaign, &under_way, None)?;
         }
         Ok(())
     }
 
-    /// The next run to make, or all of an audit's round. Campaigns in `over` are not read again.
-    fn next(
-        &self,
-        over: &mut BTreeSet<String>,
-    ) -> Result<Option<(Campaign, Vec<usize>)>, CampaignStoreError> {
+    /// The oldest campaign with a run to start. Campaigns in `over` are not read again.
+    fn next(&self, over: &mut BTreeSet<String>) -> Result<Option<Campaign>, CampaignStoreError> {
         let mut campaigns = self.campaigns.list_where(|id| !over.contains(id));
         campaigns.reverse();
         for mut campaign in campaigns {
@@ -201,20 +211,22 @@ impl Queue {
             }
             if !is_left_to_do(&campaign) {
                 over.insert(campaign.id);
-                continue;
-            }
-            if self.campaigns.requested_state(&campaign.id) != RequestedState::Run {
-                continue;
-            }
-            let queued =
-                campaign.runs.iter().filter(|r| r.state == RunState::Queued).map(|r| r.index);
-            let runs =
-                Vec::from_iter(queued.take(if campaign.audit.is_some() { usize::MAX } else { 1 }));
-            if !runs.is_empty() {
-                return Ok(Some((campaign, runs)));
+            } else if !self.due(&campaign).is_empty() {
+                return Ok(Some(campaign));
             }
         }
         Ok(None)
+    }
+
+    /// The runs to start together next: one, or all of a round.
+    fn due(&self, campaign: &Campaign) -> Vec<usize> {
+        let count = match self.campaigns.requested_state(&campaign.id) {
+            RequestedState::Run if campaign.search.get().execution().in_rounds => usize::MAX,
+            RequestedState::Run => 1,
+            RequestedState::Pause | RequestedState::Cancel => 0,
+        };
+        let queued = campaign.runs.iter().filter(|run| run.state == RunState::Queued);
+        queued.map(|run| run.index).take(count).collect()
     }
 
     /// Chooses and creates the directories of these runs.
@@ -243,35 +255,62 @@ impl Queue {
         chosen.into_iter().map(create).collect()
     }
 
-    /// Executes one run or one round, from the choice of its directories to its end.
+    /// Starts the runs that are due, and returns when none is in progress.
     async fn execute(
         &self,
         mut campaign: Campaign,
-        runs: &[usize],
         stop: &CancellationToken,
     ) -> Result<(), CampaignStoreError> {
-        for name in &campaign.audit.as_ref().map(|audit| audit.to_install()).unwrap_or_default() {
+        let (id, how) = (campaign.id.clone(), campaign.search.get().execution());
+        for name in &how.to_install {
             self.executor.install(name, stop).await;
             if stop.is_cancelled() {
                 return Ok(());
             }
         }
-        let began = Instant::now();
-        let dirs = self.begin(&mut campaign, runs)?;
-        let halt = stop.child_token();
-        let patience = campaign.audit.as_ref().map(|audit| audit.patience());
-        let patience = patience.or(campaign.shrink.as_ref().map(|shrink| shrink.time_left()));
-        let is_overdue = || patience.is_some_and(|patience| began.elapsed() > patience);
+        let mut running = FuturesUnordered::new();
+        loop {
+            while running.len() < self.parallel && !stop.is_cancelled() {
+                let runs = self.due(&campaign);
+                if runs.is_empty() {
+                    break;
+                }
+                let dirs = self.begin(&mut campaign, &runs)?;
+                running.push(self.make(&id, runs, dirs, &how, stop));
+            }
+            if let Some(Made { runs, endings, took }) = running.next().await.flatten() {
+                for (index, ending) in runs.iter().zip(endings) {
+                    note(&mut campaign.runs[*index], ending, false);
+                }
+                self.advance(&mut campaign, &runs, Some(took))?;
+            }
+            if running.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Executes one run or one round. `None` if the service is stopped meanwhile: the next executor finishes these runs.
+    async fn make(
+        &self,
+        campaign: &str,
+        runs: Vec<usize>,
+        dirs: Vec<RunDir>,
+        how: &Execution,
+        stop: &CancellationToken,
+    ) -> Option<Made> {
+        let (began, halt) = (Instant::now(), stop.child_token());
+        let is_overdue = || how.patience.is_some_and(|patience| began.elapsed() > patience);
         let made = {
             let mut making = match &dirs[..] {
-                [only] if campaign.audit.is_none() => self.executor.execute(only, &halt),
+                [only] if !how.in_rounds => self.executor.execute(only, &halt),
                 _ => self.executor.execute_round(&dirs, &halt),
             };
             loop {
                 tokio::select! {
                     made = &mut making => break made,
                     () = tokio::time::sleep(LOOK_INTERVAL) => {
-                        if is_overdue() || self.campaigns.requested_state(&campaign.id) == RequestedState::Cancel {
+                        if is_overdue() || self.campaigns.requested_state(campaign) == RequestedState::Cancel {
                             halt.cancel();
                         }
                     }
@@ -280,50 +319,33 @@ impl Queue {
         };
         dirs.iter().for_each(|dir| self.notify(Change::Run(dir.id().to_string())));
         if stop.is_cancelled() {
-            // The runs count as cut short by the end of the service: the next executor finishes them.
-            return Ok(());
+            return None;
         }
         let why = match &made {
-            _ if is_overdue() && campaign.shrink.is_some() => "the time ran out",
-            _ if is_overdue() => "the audit's time ran out",
+            _ if is_overdue() => "the time ran out",
             Err(why) => why.as_str(),
             Ok(()) if halt.is_cancelled() => "the campaign was cancelled",
             Ok(()) => "the run ended without saying why",
         };
-        for (index, dir) in runs.iter().zip(&dirs) {
-            note(&mut campaign.runs[*index], self.ending(dir, why).await, false);
-            skip_needless(&mut campaign, *index, self.campaigns.store());
+        let mut endings = Vec::new();
+        for dir in &dirs {
+            endings.push(self.ending(dir, why).await);
         }
-        self.advance(&mut campaign, Some(began.elapsed()))?;
-        self.update(&mut campaign)
+        Some(Made { runs, endings, took: began.elapsed() })
     }
 
-    /// Once all runs of an audit or a shrink have ended, lets it learn from the last and choose the next.
+    /// Lets the search learn from these runs and choose the next, and saves all of that at once.
     fn advance(
         &self,
         campaign: &mut Campaign,
+        indices: &[usize],
         took: Option<Duration>,
     ) -> Result<(), CampaignStoreError> {
-        if let (Some(shrink), Some(run)) = (&mut campaign.shrink, campaign.runs.last())
-            && let Some(id) = chosen(run)
-        {
-            let took = took.unwrap_or(Duration::from_millis(run.expected_ms));
-            if let Ok(dir) = self.campaigns.store().run_dir(&id) {
-                shrink.learn(&dir, run.state == RunState::Done, took);
-            }
-            return self.campaigns.extend(campaign);
-        }
-        let Some(audit) = &mut campaign.audit else { return Ok(()) };
-        let runs = campaign.runs.get(audit.open_runs()).unwrap_or_default();
-        let ended = runs.iter().map(|run| {
-            let dir = self.campaigns.store().run_dir(&chosen(run)?).ok()?;
-            (run.state != RunState::Queued).then_some((dir, run.problem.as_deref()))
-        });
-        let Some(ended) = ended.collect::<Option<Vec<_>>>().filter(|all| !all.is_empty()) else {
-            return Ok(());
-        };
-        audit.learn(&ended, took);
-        self.campaigns.extend(campaign)
+        let ended =
+            Ended { store: self.campaigns.store(), runs: &mut campaign.runs, indices, took };
+        campaign.search.get_mut().learn(ended);
+        self.campaigns.extend(campaign)?;
+        self.update(campaign)
     }
 
     async fn ending(&self, dir: &RunDir, why: &str) -> RunEnd {
@@ -348,10 +370,6 @@ impl Queue {
 /// Uploaded campaigns are executed by other machines.
 fn is_left_to_do(campaign: &Campaign) -> bool {
     !campaign.state.is_over() && campaign.shards.is_none()
-}
-
-fn chosen(run: &CampaignRun) -> Option<RunId> {
-    run.run.as_ref()?.parse().ok()
 }
 
 /// Records how a run ended, and queues it again if it was cut short and must be repeated.

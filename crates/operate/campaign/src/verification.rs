@@ -1,6 +1,6 @@
 //! Verifies fixes: replays a stored example of each earlier finding on the build that a campaign is about to test.
 
-use crate::campaign::{Campaign, RunState};
+use crate::campaign::{Campaign, CampaignRun, RunState};
 use crate::matrix::Resolved;
 use perjury_run::RunPlan;
 use perjury_store::{
@@ -71,13 +71,9 @@ impl Replays {
         let name = &Replays::name_for(name);
         let round = |number: u32| {
             let due = reproducers.iter().filter(move |(_, one)| number <= one.tries);
-            due.map(move |(id, Reproducer { plan, tries })| Resolved {
-                name: name.clone(),
-                summary: format!("replay of {id} ({number} of {tries})"),
-                seed: plan.worker.seed,
-                plan: RunPlan { name: name.clone(), ..plan.clone() },
-                audit: None,
-                shrink: None,
+            due.map(move |(id, Reproducer { plan, tries })| {
+                let plan = RunPlan { name: name.clone(), ..plan.clone() };
+                Resolved::new(format!("replay of {id} ({number} of {tries})"), plan)
             })
         };
         replays.runs = (1..=TRIES_MAX).flat_map(round).take(REPLAYS_MAX).collect();
@@ -159,8 +155,8 @@ fn is_same_library(one: &Start, other: &Start) -> bool {
 }
 
 /// Cancels the replays that this one has made needless, because it has shown its findings or could not start.
-pub(crate) fn skip_needless(campaign: &mut Campaign, index: usize, store: &Store) {
-    let ended = campaign.runs[index].clone();
+pub(crate) fn skip_needless(runs: &mut [CampaignRun], index: usize, store: &Store) {
+    let ended = runs[index].clone();
     let stored = ended
         .run
         .as_ref()
@@ -170,7 +166,7 @@ pub(crate) fn skip_needless(campaign: &mut Campaign, index: usize, store: &Store
     if record.has_tested() && !ended.sought.iter().all(|signature| record.shows(signature)) {
         return;
     }
-    for run in &mut campaign.runs {
+    for run in runs {
         if run.state == RunState::Queued && run.replay_of == ended.replay_of {
             run.state = RunState::Cancelled;
         }

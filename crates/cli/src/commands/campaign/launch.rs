@@ -159,19 +159,18 @@ impl<'a> Launch<'a> {
     fn connect(&mut self, server: &str) -> Result<Uploader> {
         let mut shard =
             LocalShard { key: self.key()?, shard: self.shard(), skipped: BTreeSet::new() };
-        let report = ShardReport {
-            name: self.whole.name.clone(),
-            toml: public_plan(&self.submission.toml),
-            shards: shard.shard.count,
-            provenance: self.submission.provenance.clone(),
-            total_runs: self.total_runs,
-            audit: self
-                .submission
-                .runs
-                .first()
-                .and_then(|run| Some(Box::new(run.audit.as_ref()?.without_private_text()))),
-            finished_with: None,
-        };
+        let report =
+            ShardReport {
+                name: self.whole.name.clone(),
+                toml: public_plan(&self.submission.toml),
+                shards: shard.shard.count,
+                provenance: self.submission.provenance.clone(),
+                total_runs: self.total_runs,
+                audit: self.submission.runs.first().and_then(|run| {
+                    Some(Box::new(run.search.audit.as_ref()?.without_private_text()))
+                }),
+                finished_with: None,
+            };
         let uploader = Uploader::begin(server, &shard, report, self.campaigns)?;
         let receipt = uploader.receipt();
         self.submission.runs = self.part(&receipt)?;
@@ -283,7 +282,7 @@ fn verdict_of_new(campaign: &Campaign, campaigns: &CampaignStore) -> Result<Verd
     let of_runs = verdicts(campaign)?;
     // An audit makes up for an inconclusive run with others.
     let is_open = of_runs.len() < campaign.runs.len()
-        || (campaign.audit.is_none() && of_runs.contains(&Verdict::Unknown));
+        || (campaign.search.audit.is_none() && of_runs.contains(&Verdict::Unknown));
     let has_new =
         of_runs.iter().chain(replays.iter().flatten()).any(|one| *one == Verdict::Invalid);
     Ok(match (has_new, is_open) {

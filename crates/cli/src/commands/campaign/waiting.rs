@@ -82,7 +82,7 @@ async fn show_progress(campaigns: &CampaignStore, id: &str) {
         if current.0 != run.run {
             current = (run.run.clone(), Instant::now());
         }
-        if let Some((audit, card)) = campaign.audit.as_ref().zip(Scorecard::of(&campaign)) {
+        if let Some((audit, card)) = campaign.search.audit.as_ref().zip(Scorecard::of(&campaign)) {
             let limit = Duration::from_millis(audit.time_limit_ms());
             let spent = Duration::from_millis(audit.spent_ms()) + current.1.elapsed();
             let count = |standing| card.rows.iter().filter(|row| row.standing == standing).count();
@@ -101,7 +101,9 @@ async fn show_progress(campaigns: &CampaignStore, id: &str) {
             );
             continue;
         }
-        if let Some((shrink, result)) = campaign.shrink.as_ref().zip(ShrinkResult::of(&campaign)) {
+        if let Some((shrink, result)) =
+            campaign.search.shrink.as_ref().zip(ShrinkResult::of(&campaign))
+        {
             let (limit, left) =
                 (shrink.time_limit(), shrink.time_left().saturating_sub(current.1.elapsed()));
             meter.show(

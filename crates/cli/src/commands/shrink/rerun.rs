@@ -45,7 +45,7 @@ pub(super) fn run(args: &Args, run: &Path, quiet: bool) -> Result<ExitCode> {
             "To continue: perjury campaign resume {id} --store {}",
             stores::typed(root)
         ));
-    } else if !quiet && ended.shrink.as_ref().is_some_and(|one| one.has_more()) {
+    } else if !quiet && ended.search.shrink.as_ref().is_some_and(|one| one.has_more()) {
         output::to_stderr("note    with a longer --time-limit, more reductions would be tried");
     }
     let result = ShrinkResult::of(&ended).context("the campaign shrinks no run")?;

@@ -1,7 +1,6 @@
 //! A finding as a scorecard lists it.
 
 use super::Audit;
-use perjury_report::harm::signature_without_error;
 use perjury_report::words::capital;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -97,12 +96,10 @@ impl Repetition {
 impl Breach {
     /// What it has in common with the same finding in other runs.
     pub(super) fn name(&self) -> String {
-        let signature = self.signature.as_ref().unwrap_or(&self.anomaly);
-        // The outcomes that earlier releases stored have the error only in `logged`.
-        let anomaly = signature_without_error(signature).unwrap_or(signature);
-        self.logged
-            .as_ref()
-            .map_or_else(|| signature.clone(), |error| format!("{anomaly} ({error})"))
+        match &self.logged {
+            Some(error) => format!("{} ({error})", self.anomaly),
+            None => self.signature.as_ref().unwrap_or(&self.anomaly).clone(),
+        }
     }
 
     /// Its title, and who is at fault.

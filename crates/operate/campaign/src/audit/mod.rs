@@ -3,18 +3,18 @@
 //! Its state is part of `campaign.json`, so it resumes like any campaign. The next round follows from that state and the seed.
 
 mod behaviour;
-pub mod blind;
 mod breach;
 mod later;
 mod library;
 pub(crate) mod markdown;
+mod migrate;
 mod outcome;
+mod progress;
 pub mod real;
 mod replay;
 mod rounds;
 mod schedule;
 mod scorecard;
-mod search;
 mod sequences;
 mod settings;
 mod shards;
@@ -27,19 +27,23 @@ mod written;
 
 pub use breach::{Breach, Repetition};
 pub use markdown::markdown;
+pub(crate) use migrate::migrate;
+pub use progress::{Choice, Progress};
 pub use scorecard::{Effort, Row, SCORECARD_SCHEMA, Scorecard, Standing};
-pub use search::{Choice, Search};
 pub use shards::AuditTurn;
 
+use crate::campaign::Campaign;
 use crate::matrix::Resolved;
+use crate::search::{Ended, Execution, Search};
 use behaviour::Behaviour;
 use outcome::Outcome;
 use perjury_report::catalogue::brief::brief;
 use perjury_run::{Promise, ResolveContext, RunPlan, Settings, Span, Survey};
-use perjury_store::RunDir;
+use perjury_store::{Provenance, Purpose, RunDir};
 use perjury_worker::plan::{Action, ClientSettings, FaultKind, Workload};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
@@ -104,18 +108,6 @@ pub struct Audit {
     given: Vec<String>,
     /// The only faults to use, if the user named any.
     faults: Option<Vec<Action>>,
-    /// Whether its outcomes say which strikes were witnessed. Those of release 0.3.0 do not, so any fault counts for any promise there.
-    #[serde(default)]
-    has_strikes: bool,
-    /// Whether its runs end by showing that everything works again. Those of releases up to 0.4.0 did not.
-    #[serde(default)]
-    shows_recovery: bool,
-    /// Whether other brokers than Apache Kafka get the settings of later rounds. Up to release 0.5.0 they did not.
-    #[serde(default)]
-    varies_any_broker: bool,
-    /// Whether a library has to meet a broker that stays dead, and a slow network. Up to release 0.5.0 it did not.
-    #[serde(default)]
-    tests_failovers: bool,
     #[serde(default)]
     skips_written: bool,
     survey: Option<Survey>,
@@ -234,7 +226,8 @@ impl AuditPlan {
         audit.plan_sequences(settings, asked);
         let mut round = audit.next(&[]);
         round.iter().try_for_each(|run| run.plan.validate())?;
-        round.first_mut().ok_or("there is no workload to run")?.audit = Some(Box::new(audit));
+        round.first_mut().ok_or("there is no workload to run")?.search.audit =
+            Some(Box::new(audit));
         Ok(round)
     }
 
@@ -296,10 +289,6 @@ impl AuditPlan {
             ruled_out,
             given,
             faults,
-            has_strikes: true,
-            shows_recovery: true,
-            varies_any_broker: true,
-            tests_failovers: true,
             skips_written: self.written_schedules == Some(false),
             survey: None,
             turns: Vec::new(),
@@ -353,15 +342,6 @@ impl Audit {
         self.outcomes().map(|(_, outcome)| outcome.took_ms).sum()
     }
 
-    /// What has to be installed before its time begins to count.
-    pub(crate) fn to_install(&self) -> Vec<String> {
-        self.bases
-            .first()
-            .filter(|_| self.spent_ms() == 0)
-            .map(perjury_run::to_install)
-            .unwrap_or_default()
-    }
-
     fn left_ms(&self) -> u64 {
         self.time_limit_ms.saturating_sub(self.spent_ms())
     }
@@ -371,7 +351,7 @@ impl Audit {
     }
 
     /// How long its present round may take. The first has the time that its cluster needs, however short the audit is.
-    pub(crate) fn patience(&self) -> Duration {
+    fn patience(&self) -> Duration {
         let first =
             self.bases.first().filter(|_| self.outcomes().all(|(turn, _)| !turn.meets_faults()));
         // A survey has shown how long that is.
@@ -426,28 +406,18 @@ impl Audit {
 
     /// The promises that its scorecard has.
     fn promises(&self) -> impl Iterator<Item = Promise> {
-        let has_share = self.bases.iter().any(|base| base.worker.workload == Workload::Share)
-            || self.ruled_out.contains_key(Workload::Share.as_str());
         // Nobody sees how the brokers of a cluster end that was running already.
         let has_processes = self.bases.iter().all(|base| !base.cluster.is_found());
         Promise::ALL.into_iter().filter(move |one| match one {
-            Promise::ShareDelivery => has_share || self.shows_recovery,
             // It needs no fault, so it has a row only where it is broken.
             Promise::ValidResponses => self.outcomes().any(|(_, run)| run.broken.contains_key(one)),
             Promise::CorrectAnswers => {
                 self.sequences.is_some() || self.ruled_out.contains_key(Workload::Protocol.as_str())
             }
             Promise::TieredStorage => self.turns.iter().any(|turn| turn.is_tiered),
-            Promise::Recovery => {
-                self.shows_recovery || self.outcomes().any(|(_, run)| run.broken.contains_key(one))
-            }
             Promise::StableBrokers => self.outcomes().any(|(_, run)| {
                 (run.exceptions.is_some() && has_processes) || run.broken.contains_key(one)
             }),
-            // An audit of release 0.3.0 did not set out to try these. It may still break one after it is resumed.
-            Promise::ExactlyOnce | Promise::Deletion => {
-                self.has_strikes || self.outcomes().any(|(_, run)| run.broken.contains_key(one))
-            }
             _ => true,
         })
     }
@@ -465,12 +435,12 @@ impl Audit {
     }
 
     /// The runs of its last round whose outcomes it does not know yet.
-    pub(crate) fn open_runs(&self) -> Range<usize> {
+    fn open_runs(&self) -> Range<usize> {
         self.outcomes().count()..self.turns.len()
     }
 
     /// Takes in what those runs have shown. Each comes with the reason why it did not end as planned.
-    pub(crate) fn learn(&mut self, runs: &[(RunDir, Option<&str>)], took: Option<Duration>) {
+    fn take_in(&mut self, runs: &[(RunDir, Option<&str>)], took: Option<Duration>) {
         let (before_ms, open) = (self.spent_ms(), self.open_runs());
         let took_ms =
             took.map(|took| Span(took).millis()).or(self.turns.last().map(|turn| turn.planned_ms));
@@ -502,9 +472,21 @@ impl Audit {
         }
         self.survey = Some(survey);
     }
+}
 
-    /// The runs of its next round; none when it is over. `earlier` has the plans of all runs so far.
-    pub(crate) fn next(&mut self, earlier: &[RunPlan]) -> Vec<Resolved> {
+impl Search for Audit {
+    /// It waits until all runs of a round have ended. After a crash, some may have to be repeated.
+    fn learn(&mut self, ended: Ended<'_>) {
+        let round: Option<Vec<_>> = self
+            .open_runs()
+            .map(|index| Some((ended.dir(index)?, ended.runs[index].problem.as_deref())))
+            .collect();
+        if let Some(round) = round.filter(|runs| !runs.is_empty()) {
+            self.take_in(&round, ended.took);
+        }
+    }
+
+    fn next(&mut self, earlier: &[RunPlan]) -> Vec<Resolved> {
         let is_broken = self.outcomes().any(|(_, outcome)| !outcome.broken.is_empty());
         let has_found_all =
             !self.until.is_empty() && self.until.iter().all(|cause| self.has_found(cause));
@@ -514,19 +496,35 @@ impl Audit {
                 || turn.outcome.as_ref().is_none_or(|one| one.operations == 0)
         };
         let is_unreachable = self.survey.is_none() && self.turns.iter().any(lacks_survey);
-        if is_unreachable || has_found_all || (self.fail_fast && is_broken) {
+        // Somebody has deleted a run before the end of its round.
+        let is_stuck = !self.open_runs().is_empty();
+        if is_unreachable || is_stuck || has_found_all || (self.fail_fast && is_broken) {
             return Vec::new();
         }
         let (turns, plans): (Vec<_>, Vec<_>) =
             rounds::next(self, earlier).unwrap_or_default().into_iter().unzip();
         self.turns.extend(turns);
         let resolved = |plan: RunPlan| {
-            let (name, seed) = (plan.name.clone(), plan.worker.seed);
-            let summary =
-                format!("{} {} · seed {seed}", plan.cluster.driver, plan.worker.workload.as_str());
-            Resolved { name, summary, seed, plan, audit: None, shrink: None }
+            let (workload, seed) = (plan.worker.workload.as_str(), plan.worker.seed);
+            Resolved::new(format!("{} {workload} · seed {seed}", plan.cluster.driver), plan)
         };
         plans.into_iter().map(resolved).collect()
+    }
+
+    fn execution(&self) -> Execution {
+        let first = self.bases.first().filter(|_| self.spent_ms() == 0);
+        let to_install = first.map(perjury_run::to_install).unwrap_or_default();
+        Execution { in_rounds: true, patience: Some(self.patience()), to_install }
+    }
+
+    fn label(&self, run: usize, provenance: &mut Provenance) {
+        if self.turns.get(run).is_some_and(|turn| turn.repeats.is_some()) {
+            provenance.purpose = Purpose::Replay;
+        }
+    }
+
+    fn result(&self, campaign: &Campaign) -> Option<Value> {
+        Scorecard::of(campaign).map(|card| json!(card))
     }
 }
 

@@ -17,6 +17,6 @@ impl CampaignStore {
         let others = |runs: std::ops::Range<usize>| {
             runs.filter(|at| *at != index).filter_map(|at| plans.get(at).cloned()).collect()
         };
-        Some(campaign.audit?.rounds_up_to(index).into_iter().map(others).collect())
+        Some(campaign.search.audit?.rounds_up_to(index).into_iter().map(others).collect())
     }
 }

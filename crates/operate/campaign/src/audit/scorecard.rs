@@ -3,7 +3,8 @@
 use super::Audit;
 use super::breach::{Breach, Repetition};
 use super::outcome::{Outcome, faults_of};
-use super::search::Search;
+use super::progress::Progress;
+use super::settings::{VARIABLES, Variable};
 use super::strike::Strike;
 use super::threats::Threat;
 use crate::campaign::Campaign;
@@ -16,7 +17,7 @@ use perjury_run::promises::Promise;
 use perjury_worker::plan::Inherited;
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,10 +25,10 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const SCORECARD_SCHEMA: &str = "perjury.scorecard/1";
 
 /// What an audit has shown so far.
-#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Scorecard {
     /// Always `perjury.scorecard/1`.
-    pub schema: &'static str,
+    pub schema: String,
     /// The audit's campaign.
     pub id: String,
     /// The cluster, its version and its size.
@@ -65,13 +66,14 @@ pub struct Scorecard {
     pub problem: Option<String>,
     /// How far its search has got.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub search: Option<Search>,
+    pub search: Option<Progress>,
+    /// A plan of its runs, which says what is private.
     #[serde(skip)]
-    filter: Filter,
+    plan: Value,
 }
 
 /// What became of a promise.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Standing {
     /// It held in conclusive runs, under each kind of fault that could break it.
@@ -101,15 +103,15 @@ impl Standing {
 }
 
 /// One promise on a scorecard.
-#[derive(Debug, Clone, PartialEq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ScorecardRow")]
 pub struct Row {
     /// Which promise.
     pub promise: Promise,
     /// Its name in sentences.
-    pub name: &'static str,
+    pub name: String,
     /// What it means.
-    pub meaning: &'static str,
+    pub meaning: String,
     /// What became of it.
     pub standing: Standing,
     /// The conclusive runs that tried it.
@@ -121,7 +123,7 @@ pub struct Row {
 }
 
 /// How hard something was tried.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Effort {
     /// Runs.
     pub runs: u64,
@@ -157,13 +159,36 @@ impl std::fmt::Display for Effort {
     }
 }
 
+/// What an audit sets out to try. Its scorecard says how much of that it has.
+pub(super) struct Aims {
+    /// Each promise, with the faults under which it has to hold.
+    pub(super) promises: Vec<(Promise, Vec<Threat>)>,
+    pub(super) variables: Vec<&'static Variable>,
+}
+
+impl Aims {
+    pub(super) fn of(audit: &Audit) -> Aims {
+        let promises = audit.promises().map(|one| (one, Threat::to(one, audit))).collect();
+        Aims { promises, variables: VARIABLES.iter().collect() }
+    }
+}
+
 impl Scorecard {
-    /// The scorecard of a campaign, if that is an audit.
+    /// The scorecard of a campaign, if that is an audit. One that has ended shows the scorecard that it stored, whatever later releases
+    /// ask of an audit.
     #[must_use]
     pub fn of(campaign: &Campaign) -> Option<Scorecard> {
-        let audit = campaign.audit.as_deref()?;
+        let audit = campaign.search.audit.as_deref()?;
+        let stored: Option<Scorecard> = campaign.stored_result();
+        let card = stored.unwrap_or_else(|| Scorecard::new(campaign, audit, &Aims::of(audit)));
+        Some(Scorecard { plan: json!(audit.bases.first()), ..card })
+    }
+
+    pub(super) fn new(campaign: &Campaign, audit: &Audit, aims: &Aims) -> Scorecard {
         let (is_over, missing) = (campaign.state.is_over(), campaign.missing_shards());
-        let rows: Vec<Row> = audit.promises().map(|promise| row(audit, promise, is_over)).collect();
+        let rows = Vec::from_iter(
+            aims.promises.iter().map(|(one, threats)| row(audit, *one, threats, is_over)),
+        );
         let has = |standing| rows.iter().any(|row| row.standing == standing);
         let is_harmed = audit.outcomes().any(|(_, one)| one.lost + one.duplicated > 0);
         let unless_harmed = |tone| if is_harmed { Tone::Warning } else { tone };
@@ -185,8 +210,8 @@ impl Scorecard {
             *faults.entry(kind.clone()).or_default() += 1;
         }
         let (cluster, settings) = subject(audit);
-        Some(Scorecard {
-            schema: SCORECARD_SCHEMA,
+        Scorecard {
+            schema: SCORECARD_SCHEMA.to_owned(),
             id: campaign.id.clone(),
             cluster,
             client: audit.library(),
@@ -206,21 +231,22 @@ impl Scorecard {
                 .into_iter()
                 .map(|one| Breach { repetition: Repetition::of(audit, one), ..one.clone() })
                 .collect(),
-            search: Search::of(audit),
+            search: Progress::of(audit, &aims.variables),
             spent_ms: audit.spent_ms(),
             time_limit_ms: audit.time_limit_ms,
             effort: Effort::of(counted()),
             faults,
             combinations: combinations(counted()),
             rows,
-            filter: Filter::of(&Value::Null, &json!(audit.bases.first())),
-        })
+            plan: Value::Null,
+        }
     }
 
     /// The same without private text, which the reason why a run was inconclusive may quote.
     #[must_use]
     pub fn exported(&self, audience: Audience) -> Scorecard {
-        let (mut card, filter) = (self.clone(), self.filter.for_audience(audience));
+        let filter = Filter::of(&Value::Null, &self.plan).for_audience(audience);
+        let mut card = self.clone();
         let (remarks, breaches): (Vec<_>, Vec<_>) =
             card.rows.iter_mut().map(|row| (&mut row.remark, &mut row.breach)).unzip();
         let breaches = breaches.into_iter().flatten().chain(&mut card.findings);
@@ -281,8 +307,9 @@ fn answer(rows: &[Row], is_over: bool) -> String {
         (if is_over { "Not tested" } else { "Not tested yet" }, Standing::NotTested),
     ];
     let sentence = |(lead, standing): (&str, Standing)| {
-        let names =
-            Vec::from_iter(rows.iter().filter(|row| row.standing == standing).map(|row| row.name));
+        let names = Vec::from_iter(
+            rows.iter().filter(|row| row.standing == standing).map(|row| row.name.as_str()),
+        );
         match names.len() {
             0 => None,
             1..=4 => Some(format!("{lead}: {}.", list(&names))),
@@ -304,22 +331,19 @@ fn combinations<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> u64 {
 
 /// The standing of a promise that held in these runs, by the faults that they witnessed.
 fn earned(
-    audit: &Audit,
-    promise: Promise,
+    threats: &[Threat],
     runs: &[&Outcome],
     gap: Option<String>,
 ) -> (Standing, Option<String>) {
     let named = |came: bool| {
-        let threats = Threat::to(promise, audit)
-            .into_iter()
-            .filter(|threat| runs.iter().any(|run| threat.came_in(run)) == came);
-        let names = Vec::from_iter(threats.map(|threat| threat.to_string()));
+        let meant = threats.iter().filter(|one| runs.iter().any(|run| one.came_in(run)) == came);
+        let names = Vec::from_iter(meant.map(Threat::to_string));
         (!names.is_empty()).then(|| list(&names))
     };
     let held = named(true).map(|faults| format!("It held under {faults}."));
     let missing = named(false).map(|faults| format!("Not tried: {faults}."));
     let standing = if missing.is_none() { Standing::Kept } else { Standing::NotTested };
-    (standing, Some(Vec::from_iter([held, missing, gap].into_iter().flatten()).join(" ")))
+    (standing, [held, missing, gap].into_iter().flatten().reduce(|all, one| format!("{all} {one}")))
 }
 
 /// The cluster, and the settings that the user chose.
@@ -465,7 +489,7 @@ fn without_idempotence(audit: &Audit, promise: Promise, duplicated: u64) -> Opti
     })
 }
 
-fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
+fn row(audit: &Audit, promise: Promise, threats: &[Threat], is_over: bool) -> Row {
     let tried = || audit.outcomes().filter(|(turn, _)| turn.tries(promise)).map(|(_, one)| one);
     let conclusive = || tried().filter(|one| one.inconclusive.is_none());
     let breach = breach(audit, promise).cloned();
@@ -501,11 +525,7 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
         let steps = counted(run.operations, "step", "steps");
         (Standing::Kept, Some(format!("It held in {steps} of random sequences of raw requests.")))
     } else if promised.iter().any(|one| !one.faults.is_empty()) {
-        if audit.has_strikes {
-            earned(audit, promise, &promised, gap)
-        } else {
-            (Standing::Kept, gap)
-        }
+        earned(threats, &promised, gap)
     } else if let Some(rule) = rule.filter(|_| promised.is_empty()) {
         let measured = gap
             .filter(|_| promise == Promise::RecoveryTime)
@@ -528,15 +548,8 @@ fn row(audit: &Audit, promise: Promise, is_over: bool) -> Row {
     let effort = Effort::of(
         tried().filter(|one| one.inconclusive.is_none() || one.broken.contains_key(&promise)),
     );
-    Row {
-        promise,
-        name: promise.name(),
-        meaning: promise.meaning(),
-        standing,
-        effort,
-        remark,
-        breach,
-    }
+    let (name, meaning) = (promise.name().to_owned(), promise.meaning().to_owned());
+    Row { promise, name, meaning, standing, effort, remark, breach }
 }
 
 /// Why a promise was not tested.

@@ -90,10 +90,6 @@ impl Variable {
     /// Whether it is meant for the cluster, the client and the workload of this plan, and the user has left it open.
     pub(super) fn is_open(&self, audit: &Audit, plan: &RunPlan) -> bool {
         let (draw, worker, can) = (self.draw, &plan.worker, plan.cluster.capabilities());
-        let is_for_cluster = match draw.on {
-            On::Any => audit.varies_any_broker || !draw.is_later || can.has_kafka_internals,
-            On::Kafka => can.has_kafka_internals,
-        };
         let speaks_consumer_protocol = !worker
             .client
             .library
@@ -113,7 +109,7 @@ impl Variable {
             OF_CLIENTS => worker.client.properties.expose().contains_key(name),
             _ => audit.is_given(name),
         };
-        is_for_cluster
+        (draw.on == On::Any || can.has_kafka_internals)
             && (audit.is_of_library() || !draw.is_of_library)
             && !(draw.is_later && plan.cluster.upgrade_to.is_some())
             && (speaks_consumer_protocol || !draw.needs_consumer_protocol)

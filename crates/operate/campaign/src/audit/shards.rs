@@ -24,11 +24,6 @@ impl AuditTurn {
 }
 
 impl Audit {
-    /// Whether this run repeats an earlier one alone.
-    pub(crate) fn is_repetition(&self, run: usize) -> bool {
-        self.turns.get(run).is_some_and(|turn| turn.repeats.is_some())
-    }
-
     /// The turn of a run, once its round has ended.
     pub(crate) fn turn(&self, run: usize) -> Option<AuditTurn> {
         let mut turn = self.turns.get(run)?.clone();
@@ -71,6 +66,6 @@ impl Audit {
             turn.round.map(|own| own.saturating_mul(shard.count).saturating_add(shard.number - 1));
         self.turns.push(Turn { round, outcome: None, ..turn });
         let took = Duration::from_millis(took_ms).min(TIME_LIMIT_MAX);
-        self.learn(&[(dir.clone(), problem)], Some(took));
+        self.take_in(&[(dir.clone(), problem)], Some(took));
     }
 }

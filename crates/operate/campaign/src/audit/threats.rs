@@ -19,11 +19,10 @@ pub(super) fn tolerates_power_loss(plan: &RunPlan) -> bool {
         && !topic.unclean_leader_election
 }
 
-/// Whether this audit can pause a leader until another one takes over. Those of releases up to 0.4.0 did not set out to.
+/// Whether this audit can pause a leader until another one takes over.
 fn can_depose(audit: &Audit) -> bool {
     let pause = FaultKind::Pause.into();
-    audit.shows_recovery
-        && audit.bases.iter().all(|base| base.worker.topic.replication_factor > 1)
+    audit.bases.iter().all(|base| base.worker.topic.replication_factor > 1)
         && audit.faults.as_ref().is_none_or(|only| only.contains(&pause))
         && audit
             .survey
@@ -33,15 +32,13 @@ fn can_depose(audit: &Audit) -> bool {
 
 /// Whether brokers claim to flush before they acknowledge. As long as one replica survives, nothing shows whether they do.
 fn claims_to_flush(audit: &Audit) -> bool {
-    audit.shows_recovery
-        && audit.wants(FaultKind::Kill.into())
+    audit.wants(FaultKind::Kill.into())
         && audit.bases.iter().all(|base| base.cluster.capabilities().fsync_before_ack == Some(true))
 }
 
 /// Whether this audit is of a library in a driver, and may keep a broker dead while another takes over.
 fn can_keep_dead(audit: &Audit) -> bool {
     audit.workload_of_lasting_crash().is_some()
-        && audit.tests_failovers
         && audit.wants(FaultKind::Kill.into())
         && audit.bases.iter().all(|base| base.worker.topic.replication_factor > 1)
         && audit.survey.as_ref().is_some_and(|survey| {
@@ -53,7 +50,6 @@ fn can_keep_dead(audit: &Audit) -> bool {
 fn can_slow_down(audit: &Audit) -> bool {
     let delay = FaultKind::Delay.into();
     audit.is_of_library()
-        && audit.tests_failovers
         && audit.bases.iter().any(|base| base.worker.workload == Workload::Group)
         && audit.has_role_in(Workload::Group)
         && audit.wants(delay)

@@ -41,7 +41,6 @@ pub struct Design {
     /// How many runs the correct testbed gets.
     pub clean: usize,
     /// The duration of runs, in percent of what an idle machine needs.
-    #[serde(alias = "pace")]
     pub time_scale: u32,
     /// The client library, unless it is librdkafka.
     #[serde(default, skip_serializing_if = "Option::is_none")]

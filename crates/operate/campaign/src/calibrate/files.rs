@@ -1,19 +1,20 @@
-//! Calibrations on disk: `<store>/.calibrations/<id>/` with `design.json` (the request), `outcomes.jsonl` (a line for each
-//! run that ended), `calibration.json` (their summary) and `runs/` (runs whose outcome was not as expected).
+//! Calibrations on disk: `<store>/.calibrations/<id>/` with `calibration.json`, the result, and `runs/`. That is a store of its own with
+//! one campaign, so that its runs count in no list, trend or finding.
 
 use super::design::{Design, DesignError};
-use super::outcome::Outcome;
 use super::summary::Calibration;
+use super::trials::Trials;
+use crate::campaign::Campaign;
+use crate::campaign_store::{CampaignStore, CampaignStoreError};
+use crate::matrix::Resolved;
 use chrono::{DateTime, Utc};
-use perjury_store::{RunId, Store, StoreError, create_private, free_name, write_json, write_whole};
-use serde::de::DeserializeOwned;
-use std::fs::{self, File};
-use std::io::Write;
-use std::path::PathBuf;
+use perjury_store::{RunId, Store, StoreError, create_private, free_name, write_json};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-const DESIGN: &str = "design.json";
-const OUTCOMES: &str = "outcomes.jsonl";
-const CALIBRATION: &str = "calibration.json";
+pub(super) const CALIBRATION: &str = "calibration.json";
+pub(super) const RUNS: &str = "runs";
 
 /// Why a calibration cannot be made or read.
 #[derive(Debug, thiserror::Error)]
@@ -33,9 +34,9 @@ pub enum CalibrationError {
         /// Why.
         source: serde_json::Error,
     },
-    /// Judging a run panicked.
-    #[error("a part of the calibration panicked: {0}")]
-    Panic(tokio::task::JoinError),
+    /// Its campaign cannot be written.
+    #[error(transparent)]
+    Campaign(#[from] CampaignStoreError),
     /// There is no calibration with this identifier.
     #[error("there is no calibration {0}; create one with `perjury calibrate`")]
     NoSuchCalibration(String),
@@ -44,7 +45,7 @@ pub enum CalibrationError {
 /// The calibrations of a store.
 #[derive(Debug, Clone)]
 pub struct Calibrations {
-    root: PathBuf,
+    pub(super) root: PathBuf,
 }
 
 impl Calibrations {
@@ -54,18 +55,20 @@ impl Calibrations {
         Calibrations { root: store.root().join(".calibrations") }
     }
 
-    /// Creates the folder of a new calibration and returns its identifier, which contains its start time.
+    /// Queues the runs of a new calibration and returns its identifier, which contains its start time.
     ///
     /// # Errors
-    /// [`CalibrationError::Store`] on a file system error.
+    /// If the design is invalid, or on a file system error.
     pub fn create(&self, design: &Design, now: DateTime<Utc>) -> Result<String, CalibrationError> {
+        let trials = Trials { design: design.clone(), outcomes: Vec::new() };
+        let runs = trials.open_runs()?;
         create_private(&self.root).map_err(StoreError::io("create", &self.root))?;
         let many = || "of this moment: a thousand were begun".to_owned();
         let id = free_name(&self.root, "", now)
             .ok_or_else(|| CalibrationError::NoSuchCalibration(many()))?;
         let path = self.root.join(&id);
         fs::create_dir(&path).map_err(StoreError::io("create", &path))?;
-        write_json(&path.join(DESIGN), design)?;
+        trials.submit(&path, &runs, now)?;
         Ok(id)
     }
 
@@ -96,18 +99,27 @@ impl Calibrations {
     /// # Errors
     /// [`CalibrationError::NoSuchCalibration`], or [`CalibrationError::Json`] for a file that is damaged.
     pub fn load(&self, id: &str) -> Result<Calibration, CalibrationError> {
-        let stored: Calibration = self.read(id, CALIBRATION)?;
-        // Release 0.1.0 stored only `pace`, and 0.2.0 only `time_scale`.
-        let time_scale = stored.time_scale.max(stored.pace);
-        Ok(Calibration { time_scale, pace: time_scale, ..stored })
+        let path = self.path(id)?.join(CALIBRATION);
+        let text =
+            fs::read(&path).map_err(|_| CalibrationError::NoSuchCalibration(id.to_owned()))?;
+        serde_json::from_slice(&text).map_err(|source| CalibrationError::Json { path, source })
     }
 
-    /// Loads the design of a calibration.
+    /// The campaign of a calibration, with its store. `None` if at most the result is there.
     ///
     /// # Errors
-    /// As [`Calibrations::load`].
-    pub fn design(&self, id: &str) -> Result<Design, CalibrationError> {
-        self.read(id, DESIGN)
+    /// [`CalibrationError::NoSuchCalibration`] for a malformed identifier, or on a file system error.
+    pub fn campaign(
+        &self,
+        id: &str,
+    ) -> Result<Option<(CampaignStore, Campaign)>, CalibrationError> {
+        let runs = self.path(id)?.join(RUNS);
+        if !runs.is_dir() {
+            return Ok(None);
+        }
+        let campaigns = CampaignStore::open(Arc::new(Store::open(runs)?))?;
+        let only = campaigns.list().pop();
+        Ok(only.map(|campaign| (campaigns, campaign)))
     }
 
     /// Saves the summary of a calibration.
@@ -116,46 +128,6 @@ impl Calibrations {
     /// [`CalibrationError::Store`] on a file system error.
     pub fn save(&self, calibration: &Calibration) -> Result<(), CalibrationError> {
         Ok(write_json(&self.path(&calibration.id)?.join(CALIBRATION), calibration)?)
-    }
-
-    /// The outcomes so far. A last line that was cut short by a crash is left out.
-    ///
-    /// # Errors
-    /// [`CalibrationError::NoSuchCalibration`], or [`CalibrationError::Json`] for another line that is damaged.
-    pub fn outcomes(&self, id: &str) -> Result<Vec<Outcome>, CalibrationError> {
-        let path = self.path(id)?.join(OUTCOMES);
-        // Without the file no run ended yet.
-        let text = fs::read_to_string(&path).unwrap_or_default();
-        let whole = text.rfind('\n').map_or("", |end| &text[..end]);
-        let parse = |line: &str| {
-            serde_json::from_str(line)
-                .map_err(|source| CalibrationError::Json { path: path.clone(), source })
-        };
-        whole.lines().map(parse).collect()
-    }
-
-    /// Appends an outcome.
-    ///
-    /// # Errors
-    /// [`CalibrationError::Store`] when the file system refuses.
-    pub(super) fn append(&self, id: &str, outcome: &Outcome) -> Result<(), CalibrationError> {
-        let path = self.path(id)?.join(OUTCOMES);
-        let append = || {
-            let mut file = File::options().create(true).append(true).open(&path)?;
-            file.write_all(format!("{}\n", serde_json::to_string(outcome)?).as_bytes())
-        };
-        append().map_err(|e| StoreError::io("append to", &path)(e).into())
-    }
-
-    /// Removes a line that a crash cut short, so that the next one does not continue it.
-    pub(super) fn mend(&self, id: &str) -> Result<(), CalibrationError> {
-        let path = self.path(id)?.join(OUTCOMES);
-        let Ok(text) = fs::read_to_string(&path) else { return Ok(()) };
-        let whole = text.rfind('\n').map_or(0, |end| end + 1);
-        if whole < text.len() {
-            write_whole(&path, &text.as_bytes()[..whole])?;
-        }
-        Ok(())
     }
 
     /// The folder of a calibration.
@@ -170,12 +142,20 @@ impl Calibrations {
             Err(CalibrationError::NoSuchCalibration(listed))
         }
     }
+}
 
-    fn read<T: DeserializeOwned>(&self, id: &str, file: &str) -> Result<T, CalibrationError> {
-        let path = self.path(id)?.join(file);
-        let text =
-            fs::read(&path).map_err(|_| CalibrationError::NoSuchCalibration(id.to_owned()))?;
-        serde_json::from_slice(&text).map_err(|source| CalibrationError::Json { path, source })
+impl Trials {
+    /// Makes the campaign of these runs in the folder of their calibration.
+    pub(super) fn submit(
+        self,
+        folder: &Path,
+        runs: &[Resolved],
+        now: DateTime<Utc>,
+    ) -> Result<(), CampaignStoreError> {
+        let mut campaign = Campaign::new("calibration", runs, now);
+        (campaign.search.calibration, campaign.rerun_interrupted) = (Some(Box::new(self)), true);
+        let campaigns = CampaignStore::open(Arc::new(Store::open(folder.join(RUNS))?))?;
+        campaigns.insert(campaign, "", runs).map(drop)
     }
 }
 

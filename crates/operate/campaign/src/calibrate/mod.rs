@@ -6,8 +6,7 @@
 //! positives. No particular symptom is assumed: the anomalies that are expected of it (`expected`) are only compared with
 //! those that were found.
 //!
-//! Runs execute in parallel, each as a child process with its own store ([`CalibrationRunner`]). Each outcome is appended
-//! to a file at once, so an interrupted calibration can be resumed.
+//! A calibration is a campaign whose search is [`Trials`], so the queue executes and resumes it like any other.
 //!
 //! The records of every run are also counted a second time ([`recount()`]), and compared with the ledger of its report.
 //!
@@ -16,27 +15,30 @@
 //! what happens to the writes under one fault has one cause. The chance per trial is the lower end of the interval of the
 //! measured recall, so that few calibration runs promise little.
 
+pub mod blind;
 mod cells;
 mod design;
 mod detect;
 mod files;
+mod migrate;
 mod outcome;
 mod power;
 mod recount;
-mod runner;
 mod summary;
 mod table;
+mod trials;
 
 pub use cells::{Cell, Shape};
 pub use design::{Design, DesignError, Scope, Trial};
 pub use detect::{Detection, detect};
 pub use files::{CalibrationError, Calibrations};
+pub(crate) use migrate::migrate;
 pub use outcome::Outcome;
 pub use power::power;
 pub use recount::{Recounted, ledger_differences, recount};
-pub use runner::CalibrationRunner;
 pub use summary::{
     BugResult, Calibration, Causes, CellResult, CleanResult, FalsePositive, Miscount, NotRun,
     Recall, SCHEMA, summarise,
 };
 pub use table::text;
+pub use trials::Trials;

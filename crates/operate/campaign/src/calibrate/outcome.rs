@@ -1,7 +1,8 @@
-//! The outcome of one calibration run: a line of `outcomes.jsonl`.
+//! The outcome of one calibration run.
 
 use super::design::Trial;
 use super::detect::{Detection, detect};
+use super::files::RUNS;
 use super::recount::{ledger_differences, recount};
 use perjury_checker::{Judgement, Report};
 use perjury_store::RunDir;
@@ -51,19 +52,17 @@ pub struct Outcome {
     /// Where the report's ledger differs from the recount: empty if nowhere, absent if they were not compared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger_differences: Option<Vec<String>>,
-    /// The total duration of the run, in milliseconds.
-    pub wall_ms: u64,
-    /// Its directory below that of the calibration, where it was kept.
+    /// Its directory below that of the calibration. That of an expected outcome may have been deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// Why there is no report.
+    /// Why the run did not end as planned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
 }
 
 impl Outcome {
-    /// The outcome of the run in this directory; `problem` is why it has no report.
-    pub(super) fn of(trial: &Trial, dir: &RunDir, problem: Option<String>, wall_ms: u64) -> Self {
+    /// The outcome of the run in this directory; `problem` is why it did not end as planned.
+    pub(super) fn of(trial: &Trial, dir: &RunDir, problem: Option<String>) -> Self {
         let report: Option<Report> = dir.report().unwrap_or_default();
         let mut outcome = Outcome {
             key: trial.key(),
@@ -73,7 +72,7 @@ impl Outcome {
             target: trial.cell.target.into(),
             seed: trial.seed,
             verdict: "none".into(),
-            wall_ms,
+            run: Some(format!("{RUNS}/{}", dir.id())),
             problem,
             ..Outcome::default()
         };
@@ -116,9 +115,27 @@ impl Outcome {
     #[must_use]
     pub fn is_unexpected(&self) -> bool {
         self.found() != self.bug.is_some()
-            || self.verdict == "none"
+            || self.problem.is_some()
             || self.wrong_cause().is_some()
             || self.miscounted().is_some()
+    }
+
+    /// What is unexpected about it, if anything is.
+    #[must_use]
+    pub fn surprise(&self) -> Option<String> {
+        let names = Vec::from_iter(self.anomalies.keys().map(String::as_str));
+        let what = match (&self.problem, self.wrong_cause()) {
+            _ if !self.is_unexpected() => return None,
+            (Some(problem), _) => format!("failed: {problem}"),
+            _ if self.miscounted().is_some() => "its ledger differs from the recount".to_owned(),
+            _ if self.bug.is_none() => {
+                format!("accused the correct cluster of {}", names.join(", "))
+            }
+            (None, Some(cause)) => format!("named another cause ({cause})"),
+            (None, None) => format!("did not find the bug ({})", self.verdict),
+        };
+        let kept = self.run.as_deref().map_or_else(String::new, |run| format!(" · kept as {run}"));
+        Some(format!("{}: {what}{kept}", self.key))
     }
 
     /// Where the report's ledger differs from the recount, if it does.
@@ -127,7 +144,7 @@ impl Outcome {
     }
 
     /// A cause that the report names and that is not true of the bug.
-    pub(super) fn wrong_cause(&self) -> Option<&String> {
+    fn wrong_cause(&self) -> Option<&String> {
         let bug = self.bug?;
         self.causes.iter().find(|named| !bug.causes().contains(&named.as_str()))
     }

@@ -126,7 +126,6 @@ mod tests {
                     operations: n as u64,
                 }),
                 ledger_differences: None,
-                wall_ms: 1,
                 run: None,
                 problem: None,
             }

@@ -200,10 +200,6 @@ pub struct Calibration {
     /// The length of the runs, in percent of what an idle machine needs.
     #[serde(default)]
     pub time_scale: u32,
-    /// Deprecated: the same as `time_scale`.
-    #[serde(default)]
-    #[schemars(extend("deprecated" = true))]
-    pub pace: u32,
     /// The bugs.
     pub bugs: Vec<BugResult>,
     /// Every bug under each workload and fault.
@@ -272,7 +268,6 @@ pub fn summarise(
         took_ms,
         parallel: parallel as u64,
         time_scale: design.time_scale,
-        pace: design.time_scale,
         not_run: not_run(design),
         bugs,
         cells,

@@ -241,7 +241,7 @@ impl RunEntry {
             .runs
             .get(index)
             .filter(|run| matches!(run.state, RunState::Done | RunState::Interrupted))?;
-        let turn = match &campaign.audit {
+        let turn = match &campaign.search.audit {
             Some(audit) => Some(audit.turn(index)?),
             None => None,
         };

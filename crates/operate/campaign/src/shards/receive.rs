@@ -212,7 +212,7 @@ impl Uploads {
             RunState::Interrupted
         };
         if let (Some(audit), Some(turn), Some(shards)) =
-            (&mut campaign.audit, entry.turn, &campaign.shards)
+            (&mut campaign.search.audit, entry.turn, &campaign.shards)
         {
             audit.receive(
                 turn,
@@ -236,7 +236,7 @@ impl Uploads {
         campaign: &Campaign,
         place: Place,
     ) -> Result<(), UploadError> {
-        if claims.entry.turn.is_some() != campaign.audit.is_some() {
+        if claims.entry.turn.is_some() != campaign.search.audit.is_some() {
             return Err(UploadError::Differs("another plan"));
         }
         if let Some(why) = claims.mismatch(campaign, &self.campaigns.toml(&campaign.id)?, place) {
@@ -268,7 +268,6 @@ impl Uploads {
         let (count, total_runs, now) = (report.shards, report.total_runs, Utc::now());
         let mut campaign = Campaign {
             id: self.campaigns.free_id(&report.name, now)?,
-            audit: report.audit.as_ref().map(|audit| Box::new(audit.for_shards(count))),
             provenance: Provenance { build, commit, job_url, ..Provenance::default() },
             shards: Some(Shards {
                 count,
@@ -279,6 +278,7 @@ impl Uploads {
             }),
             ..Campaign::new(&report.name, &[], now)
         };
+        campaign.search.audit = report.audit.as_ref().map(|one| Box::new(one.for_shards(count)));
         campaign.update_state(RequestedState::Run);
         // A key without its campaign is as good as none, so the key is written first.
         write_whole(&self.pointer(key)?, campaign.id.as_bytes())?;
@@ -296,7 +296,7 @@ impl Uploads {
 
     /// Saves the runs in the order of the undivided campaign. Those of an audit stay in the order of its turns.
     fn save(&self, campaign: &mut Campaign) -> Result<(), CampaignStoreError> {
-        let is_audit = campaign.audit.is_some();
+        let is_audit = campaign.search.audit.is_some();
         campaign.runs.sort_by_key(|run| {
             (is_audit && run.state == RunState::Running, run.place.filter(|_| !is_audit))
         });
@@ -350,13 +350,14 @@ fn verdict_of(run: &CampaignRun) -> Verdict {
 
 /// An audit makes up for an inconclusive run with others, so one conclusive run will do there.
 fn worst(campaign: &Campaign, verdicts: impl Iterator<Item = Verdict> + Clone) -> Verdict {
-    let makes_up = campaign.audit.is_some() && verdicts.clone().any(|one| one != Verdict::Unknown);
+    let makes_up =
+        campaign.search.audit.is_some() && verdicts.clone().any(|one| one != Verdict::Unknown);
     verdicts.filter(|one| !makes_up || *one != Verdict::Unknown).fold(Verdict::Valid, Verdict::and)
 }
 
 fn receipt(campaign: &Campaign, shard: u32) -> ShardReceipt {
     let runs = arrived(campaign, shard);
-    let turns = runs.clone().filter_map(|run| campaign.audit.as_ref()?.turn(run.index));
+    let turns = runs.clone().filter_map(|run| campaign.search.audit.as_ref()?.turn(run.index));
     ShardReceipt {
         campaign: campaign.id.clone(),
         positions: runs.clone().filter_map(|run| Some(run.place?.position)).collect(),

@@ -12,11 +12,12 @@ mod tests;
 use self::change::{Change, FEW_FAULTS};
 use crate::campaign::{Campaign, RunState};
 use crate::matrix::Resolved;
+use crate::search::{Ended, Execution, Search};
 use perjury_checker::{Judgement, Report};
 use perjury_report::finding::Finding;
 use perjury_report::words;
 use perjury_run::{RunPlan, Span};
-use perjury_store::RunDir;
+use perjury_store::{Provenance, Purpose, RunDir};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -100,7 +101,7 @@ struct Trial {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Shrink {
     /// The run that is shrunk.
-    pub(crate) run: String,
+    run: String,
     sought: Sought,
     time_limit_ms: u64,
     /// Whether the finding's proof names faults.
@@ -145,10 +146,11 @@ impl ShrinkPlan {
             format!("{} has no readable report: `perjury check --save` writes one", dir.id())
         })?;
         let mut shrink = self.of(dir.id().to_string(), plan, &report)?;
-        let first = shrink
-            .next(std::slice::from_ref(plan))
+        let mut first = shrink
+            .next_trial(std::slice::from_ref(plan))
             .ok_or("the time limit leaves no room for a run")?;
-        Ok(Resolved { shrink: Some(Box::new(shrink)), ..first })
+        first.search.shrink = Some(Box::new(shrink));
+        Ok(first)
     }
 
     fn of(&self, run: String, plan: &RunPlan, report: &Report) -> Result<Shrink, String> {
@@ -164,6 +166,37 @@ impl ShrinkPlan {
             kept: Vec::new(),
             counted_from: None,
         })
+    }
+}
+
+impl Search for Shrink {
+    /// A trial that was cut short counts only if it shows the finding.
+    fn learn(&mut self, ended: Ended<'_>) {
+        let Some(&index) = ended.indices.last() else { return };
+        let (Some(trial), Some(dir)) = (self.trials.last_mut(), ended.dir(index)) else { return };
+        let (run, report) = (&ended.runs[index], dir.report::<Report>().ok().flatten());
+        let showed = report.is_some_and(|report| self.sought.among(&report).is_some());
+        trial.showed = (showed || run.state == RunState::Done).then_some(showed);
+        trial.took_ms = ended.took.map_or(run.expected_ms, |took| Span(took).millis());
+        let mut header = dir.header().ok().flatten().unwrap_or_default();
+        // Everybody who may see campaigns sees the command.
+        perjury_privacy::Filter::for_team(&header, &header["plan"]).plan(&mut header["plan"]);
+        trial.command = header["plan"]["command"]
+            .as_str()
+            .filter(|text| !text.contains(perjury_privacy::LEFT_OUT))
+            .map(str::to_owned);
+    }
+
+    fn next(&mut self, earlier: &[RunPlan]) -> Vec<Resolved> {
+        Vec::from_iter(self.next_trial(earlier))
+    }
+
+    fn execution(&self) -> Execution {
+        Execution { patience: Some(self.time_left()), ..Execution::default() }
+    }
+
+    fn label(&self, _run: usize, provenance: &mut Provenance) {
+        (provenance.purpose, provenance.replay_of) = (Purpose::Shrink, Some(self.run.clone()));
     }
 }
 
@@ -190,24 +223,8 @@ impl Shrink {
         self.time_limit_ms.saturating_sub(self.trials.iter().map(|one| one.took_ms).sum())
     }
 
-    /// Notes how the last trial has ended. One that was cut short counts only if it shows the finding.
-    pub(crate) fn learn(&mut self, dir: &RunDir, is_complete: bool, took: Duration) {
-        let Some(trial) = self.trials.last_mut() else { return };
-        let report = dir.report().ok().flatten();
-        let showed = report.is_some_and(|report| self.sought.among(&report).is_some());
-        trial.showed = (showed || is_complete).then_some(showed);
-        trial.took_ms = Span(took).millis();
-        let mut header = dir.header().ok().flatten().unwrap_or_default();
-        // Everybody who may see campaigns sees the command.
-        perjury_privacy::Filter::for_team(&header, &header["plan"]).plan(&mut header["plan"]);
-        trial.command = header["plan"]["command"]
-            .as_str()
-            .filter(|text| !text.contains(perjury_privacy::LEFT_OUT))
-            .map(str::to_owned);
-    }
-
     /// The next run after those with these plans, unless the search is over.
-    pub(crate) fn next(&mut self, plans: &[RunPlan]) -> Option<Resolved> {
+    fn next_trial(&mut self, plans: &[RunPlan]) -> Option<Resolved> {
         let second = self.weigh(plans);
         let look = second.as_ref().and(self.trials.last()).map_or(1, |last| last.look + 1);
         let (change, plan) = second.or_else(|| self.cut(plans)).or_else(|| self.repeat(plans))?;
@@ -222,14 +239,7 @@ impl Shrink {
             took_ms: 0,
             command: None,
         });
-        Some(Resolved {
-            name: plan.name.clone(),
-            summary,
-            seed: plan.worker.seed,
-            plan,
-            audit: None,
-            shrink: None,
-        })
+        Some(Resolved::new(summary, plan))
     }
 
     /// Keeps or splits the last change, or returns it for another look.
@@ -382,7 +392,7 @@ impl ShrinkResult {
     /// That of a campaign, if it shrinks a run.
     #[must_use]
     pub fn of(campaign: &Campaign) -> Option<ShrinkResult> {
-        let shrink = campaign.shrink.as_deref()?;
+        let shrink = campaign.search.shrink.as_deref()?;
         let trials = Vec::from_iter(
             shrink
                 .trials

@@ -18,13 +18,13 @@ fn search(
     mut shows: impl FnMut(&RunPlan) -> bool,
 ) -> (Shrink, Option<RunPlan>) {
     let mut shrink = ShrinkPlan::default().of("a/b".into(), plan, report).unwrap();
-    let (mut next, mut plans) = (shrink.next(std::slice::from_ref(plan)), Vec::new());
+    let (mut next, mut plans) = (shrink.next_trial(std::slice::from_ref(plan)), Vec::new());
     while let Some(Resolved { plan: tried, .. }) = next {
         assert!(tried.accesses().is_subset(&plan.accesses()));
         let trial = shrink.trials.last_mut().unwrap();
         (trial.showed, trial.took_ms) = (Some(shows(&tried)), run_ms);
         plans.push(tried);
-        next = shrink.next(&plans);
+        next = shrink.next_trial(&plans);
     }
     assert!(plans.len() as u64 * run_ms <= TIME_LIMIT_MS);
     let best = shrink.kept.last().map(|at| plans[*at].clone());

@@ -158,7 +158,7 @@ pub(crate) async fn list(
                 summary: CampaignSummary::of(campaign),
                 conclusion,
                 tone,
-                audit: campaign.audit.is_some(),
+                audit: campaign.search.audit.is_some(),
                 verdict: Scorecard::of(campaign).map(|card| card.verdict.to_string()),
             })
         };

@@ -81,7 +81,7 @@ pub(crate) async fn validate(
     let checked = tokio::task::spawn_blocking(move || match resolve(&state, &plan) {
         Ok((plan, runs)) => {
             let total = runs.len();
-            let of_audit = runs.iter().find_map(|r| Some(r.audit.as_ref()?.time_limit_ms()));
+            let of_audit = runs.iter().find_map(|r| Some(r.search.audit.as_ref()?.time_limit_ms()));
             let expected_ms =
                 of_audit.unwrap_or_else(|| runs.iter().map(|r| r.plan.expected_ms()).sum());
             let line = |r: Resolved| PlannedRun { name: r.name, summary: r.summary, seed: r.seed };

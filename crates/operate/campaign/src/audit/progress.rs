@@ -1,17 +1,17 @@
 //! How far the search of an audit has got.
 
 use super::Audit;
-use super::settings::VARIABLES;
+use super::settings::Variable;
 use super::written::WRITTEN;
 use perjury_report::words::{count, counted};
 use schemars::JsonSchema;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// What an audit has tried of all that it can vary, and whether it still meets new behaviour.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ScorecardSearch")]
-pub struct Search {
+pub struct Progress {
     /// All of this in two sentences.
     pub summary: String,
     /// The rounds, in each of which workloads ran side by side.
@@ -27,11 +27,11 @@ pub struct Search {
 }
 
 /// Something that an audit varies.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ScorecardChoice")]
 pub struct Choice {
     /// `faults`, `written schedules`, or the name of a setting.
-    pub name: &'static str,
+    pub name: String,
     /// The values that were tried, besides a setting's default.
     pub tried: Vec<String>,
     /// Those that were not.
@@ -40,12 +40,12 @@ pub struct Choice {
 
 impl Choice {
     fn of<'a>(
-        name: &'static str,
+        name: &str,
         all: impl Iterator<Item = &'a str>,
         was_tried: impl Fn(&str) -> bool,
     ) -> Choice {
         let (tried, untried) = all.map(str::to_owned).partition(|one: &String| was_tried(one));
-        Choice { name, tried, untried }
+        Choice { name: name.to_owned(), tried, untried }
     }
 }
 
@@ -55,13 +55,13 @@ fn share(choices: &[Choice]) -> String {
     format!("{} of {}", sum(|one| one.tried.len()), sum(|one| one.tried.len() + one.untried.len()))
 }
 
-/// The settings that an audit may draw, with the values that its finished runs had.
-fn settings(audit: &Audit) -> Vec<Choice> {
+/// Those of these settings that an audit may draw, with the values that its finished runs had.
+fn settings(audit: &Audit, variables: &[&Variable]) -> Vec<Choice> {
     let (mut choices, ended) =
         (Vec::new(), || audit.outcomes().filter(|(turn, _)| turn.meets_faults()));
     // The files that a plan names may be gone by now, and then no change of it resolves.
     let bases = Vec::from_iter(audit.bases.iter().map(|base| (base, base.changed(|_| ()).is_ok())));
-    for one in VARIABLES.iter() {
+    for one in variables {
         let is_drawn_for = |(base, resolves): &(&perjury_run::RunPlan, bool)| {
             one.is_open(audit, base)
                 && (!resolves || one.draw.values.iter().any(|value| one.set(base, value).is_ok()))
@@ -79,9 +79,9 @@ fn settings(audit: &Audit) -> Vec<Choice> {
     choices
 }
 
-impl Search {
+impl Progress {
     /// Nothing before the first round has ended, and for audits of releases that had no rounds.
-    pub(super) fn of(audit: &Audit) -> Option<Search> {
+    pub(super) fn of(audit: &Audit, variables: &[&Variable]) -> Option<Progress> {
         let (survey, ended) =
             (audit.survey.as_ref()?, || audit.outcomes().filter(|(turn, _)| turn.meets_faults()));
         let rounds =
@@ -112,7 +112,7 @@ impl Search {
                 WRITTEN.iter().any(|one| one.bug == bug && one.witnessed_runs(audit) > 0)
             }),
         ];
-        choices.extend(settings(audit));
+        choices.extend(settings(audit, variables));
         let behaviours = audit.behaviour.so_far();
         let all = behaviours.last().copied().unwrap_or(0);
         let late = all
@@ -127,7 +127,7 @@ impl Search {
             counted(all, "kind", "kinds"),
             count(late),
         );
-        Some(Search {
+        Some(Progress {
             summary,
             rounds: rounds.len() as u64,
             clusters,

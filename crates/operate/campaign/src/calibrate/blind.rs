@@ -1,14 +1,23 @@
 //! Blind calibration: audits of embedded clusters with a bug that the audit is not told about, and of correct ones.
+//!
+//! Each audit is an ordinary campaign in a store of its own. The bug is only a setting of its cluster, and the search never reads it.
 
-use perjury_run::Console;
+use crate::audit::{AuditPlan, Scorecard};
+use crate::campaign_store::CampaignStore;
+use crate::executor::ProcessExecutor;
+use crate::matrix::resolve;
+use crate::queue::{Queue, Until};
+use chrono::Utc;
+use futures::stream::{self, StreamExt};
+use perjury_run::{Author, CheckConfig, Clusters, Console};
+use perjury_store::Store;
 use perjury_testbed::Bug;
-use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
-use std::process::Stdio;
+use serde::Serialize;
+use std::error::Error;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tokio::process::Command;
-use tokio::sync::Semaphore;
-use tokio::task::JoinSet;
+use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
 
 /// The audits of a blind calibration.
 #[derive(Debug, Clone)]
@@ -19,8 +28,8 @@ pub struct Blind {
     pub stores: PathBuf,
     /// The bug and the seed of each audit.
     pub audits: Vec<(Option<Bug>, u64)>,
-    /// Further options of `perjury audit`.
-    pub options: Vec<String>,
+    /// The table `[audit]` of each.
+    pub plan: AuditPlan,
     /// How many audits run at a time.
     pub parallel: usize,
     /// Whether to keep every store, not only those with an unexpected outcome.
@@ -66,74 +75,62 @@ impl std::fmt::Display for Found {
     }
 }
 
-/// What is read of a scorecard.
-#[derive(Deserialize)]
-struct Card {
-    spent_ms: u64,
-    cpu_ms: u64,
-    answer: String,
-    effort: Tried,
-    rows: Vec<CardRow>,
-}
-
-#[derive(Deserialize)]
-struct Tried {
-    faults: u64,
-}
-
-#[derive(Deserialize)]
-struct CardRow {
-    breach: Option<super::Breach>,
-}
-
 impl Blind {
-    /// Executes the audits, and prints each result as it comes. Dropping the future ends them.
-    pub async fn run(&self, console: &dyn Console) -> Vec<Found> {
-        let (turns, mut all) = (Arc::new(Semaphore::new(self.parallel.max(1))), JoinSet::new());
+    /// Executes the audits until `stop` is cancelled, and prints each result as it comes.
+    pub async fn run(&self, stop: &CancellationToken, console: &dyn Console) -> Vec<Found> {
         let this = Arc::new(self.clone());
-        for (bug, seed) in self.audits.clone() {
-            let (this, turns) = (Arc::clone(&this), Arc::clone(&turns));
-            all.spawn(async move {
-                let _turn = turns.acquire().await;
-                this.one(bug, seed).await
-            });
-        }
+        // Each has a thread, so that reading the logs of one does not count as the time of another.
+        let start = |(bug, seed): (Option<Bug>, u64)| {
+            let (this, stop, runtime) = (Arc::clone(&this), stop.clone(), Handle::current());
+            tokio::task::spawn_blocking(move || runtime.block_on(this.one(bug, seed, &stop)))
+        };
+        let due = self.audits.iter().copied().take_while(|_| !stop.is_cancelled());
+        let mut all = stream::iter(due.map(start)).buffer_unordered(self.parallel.max(1));
         let mut found = Vec::new();
-        while let Some(joined) = all.join_next().await {
+        while let Some(joined) = all.next().await {
             let one = joined.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()));
-            console.print(&format!("{:>3} of {}  {one}", found.len() + 1, self.audits.len()));
-            found.push(one);
+            if !stop.is_cancelled() {
+                console.print(&format!("{:>3} of {}  {one}", found.len() + 1, self.audits.len()));
+                found.push(one);
+            }
         }
         found.sort_by_key(|one| (one.bug.is_none(), one.bug, one.seed));
         found
     }
 
-    async fn one(&self, bug: Option<Bug>, seed: u64) -> Found {
+    /// Executes one audit, and returns its scorecard and its CPU time in milliseconds.
+    async fn audit(
+        &self,
+        store: &Path,
+        (bug, seed): (Option<Bug>, u64),
+        stop: &CancellationToken,
+    ) -> Result<(Scorecard, u64), Box<dyn Error>> {
+        let audit = toml::to_string(&self.plan)?;
+        let run = bug.map(|bug| format!("bugs = [\"{}\"]\n", bug.name())).unwrap_or_default();
+        let toml = format!("name = \"audit\"\nseeds = [{seed}]\n\n[audit]\n{audit}\n[run]\n{run}");
+        let (campaigns, clusters) =
+            (CampaignStore::open(Arc::new(Store::open(store)?))?, Clusters::default());
+        let (plan, runs) =
+            resolve(&toml, None, clusters.for_author(Author::User), campaigns.store()).map_err(
+                |errors| Vec::from_iter(errors.into_iter().map(|one| one.message)).join("; "),
+            )?;
+        let id = campaigns.create(&plan.name, &toml, true, &runs, Utc::now())?.id;
+        let (program, agreed) =
+            (self.program.clone(), runs.iter().flat_map(|run| run.plan.accesses()));
+        let executor = Arc::new(ProcessExecutor::new(
+            program,
+            store.to_owned(),
+            Arc::default(),
+            agreed.collect(),
+        ));
+        let queue = Queue::new(campaigns.clone(), executor.clone(), CheckConfig::default());
+        queue.work(stop, &Until::Over(id.clone())).await?;
+        let card = Scorecard::of(&campaigns.load(&id)?).ok_or("the campaign is not an audit")?;
+        Ok((card, executor.cpu_ms()))
+    }
+
+    async fn one(&self, bug: Option<Bug>, seed: u64, stop: &CancellationToken) -> Found {
         let store = self.stores.join(format!("{}-{seed}", bug.map_or("correct", Bug::name)));
-        let mut command = Command::new(&self.program);
-        command
-            .args([
-                "--quiet",
-                "audit",
-                "--fail-fast",
-                "--output",
-                "json",
-                "--seed",
-                &seed.to_string(),
-                "--store",
-            ])
-            .arg(&store);
-        command.args(bug.iter().flat_map(|bug| ["--bug", bug.name()])).args(&self.options);
-        let card = command
-            .stdin(Stdio::null())
-            .kill_on_drop(true)
-            .output()
-            .await
-            .map_err(|error| error.to_string())
-            .and_then(|output| {
-                serde_json::from_slice::<Card>(&output.stdout)
-                    .map_err(|_| String::from_utf8_lossy(&output.stderr).trim().to_owned())
-            });
         let mut found = Found {
             bug,
             seed,
@@ -144,8 +141,8 @@ impl Blind {
             problem: None,
             store: None,
         };
-        match card {
-            Ok(card) => {
+        match self.audit(&store, (bug, seed), stop).await {
+            Ok((card, cpu_ms)) => {
                 found.anomalies =
                     card.rows.into_iter().filter_map(|row| Some(row.breach?.anomaly)).collect();
                 found.expected = bug.is_some_and(|bug| {
@@ -153,12 +150,12 @@ impl Blind {
                         bug.anomalies().into_iter().chain(bug.anomalies_of_sequences());
                     expected.any(|name| found.anomalies.iter().any(|own| own == name))
                 });
-                (found.spent_ms, found.cpu_ms) = (card.spent_ms, card.cpu_ms);
+                (found.spent_ms, found.cpu_ms) = (card.spent_ms, cpu_ms);
                 // An audit that tried nothing must not count as one without a false accusation.
                 found.problem =
                     (found.anomalies.is_empty() && card.effort.faults == 0).then_some(card.answer);
             }
-            Err(problem) => found.problem = Some(problem),
+            Err(problem) => found.problem = Some(problem.to_string()),
         }
         let is_usual = found.problem.is_none()
             && if bug.is_some() { found.expected } else { found.anomalies.is_empty() };
