@@ -92,13 +92,14 @@ fn for_audit(arg: Arg) -> Arg {
 pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     if let Some(names) = &args.show {
         let cards = earlier(&CampaignStore::open(Arc::new(stores::there(&args.store)?))?, names)?;
-        return Ok(exit::of(print(args, &cards)?));
+        return Ok(exit::of(print(args, &cards, None)?));
     }
     let ended = launch(args.request(), &args.launch, quiet)?;
     let (campaigns, mut own) =
         (CampaignStore::open(Arc::new(stores::there(&args.store)?))?, Verdict::Valid);
     if let Some(campaign) = &ended.campaign {
-        own = print(args, &[Scorecard::of(campaign).context("the campaign is not an audit")?])?;
+        let card = Scorecard::of(campaign).context("the campaign is not an audit")?;
+        own = print(args, &[card], Some(ended.waited.cpu_ms))?;
         // The scorecard has just listed its findings, so changes matter only to somebody who follows builds.
         let follows_builds =
             campaign.provenance.build.is_some() || campaigns.before(campaign).is_some();
@@ -113,7 +114,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
 }
 
 /// Prints scorecards, and returns their worst verdict.
-fn print(args: &Args, cards: &[Scorecard]) -> Result<Verdict> {
+fn print(args: &Args, cards: &[Scorecard], cpu_ms: Option<u64>) -> Result<Verdict> {
     output::write_styled(&match (args.output, cards) {
         (Form::Text, _) => scorecard::text(cards, &args.store),
         (Form::Markdown, _) => markdown(cards),
@@ -122,8 +123,8 @@ fn print(args: &Args, cards: &[Scorecard]) -> Result<Verdict> {
             .context("the one-file page has no place for data")?,
         (Form::Json, [card]) => {
             let mut card = json!(card);
-            if args.show.is_none() {
-                card["cpu_ms"] = json!(perjury_campaign::cpu_ms_of_children());
+            if let Some(cpu_ms) = cpu_ms {
+                card["cpu_ms"] = json!(cpu_ms);
             }
             serde_json::to_string_pretty(&card)?
         }
@@ -170,9 +171,10 @@ impl Args {
     }
 }
 
-/// Executes an audit as a campaign.
-pub(super) fn execute(request: Request<'_>, quiet: bool) -> Result<Campaign> {
-    launch(request, &LaunchArgs::default(), quiet)?.campaign.context("the audit has no run")
+/// Executes an audit as a campaign, and returns that with the CPU time of its runs in milliseconds.
+pub(super) fn execute(request: Request<'_>, quiet: bool) -> Result<(Campaign, u64)> {
+    let ended = launch(request, &LaunchArgs::default(), quiet)?;
+    Ok((ended.campaign.context("the audit has no run")?, ended.waited.cpu_ms))
 }
 
 fn launch(request: Request<'_>, args: &LaunchArgs, quiet: bool) -> Result<Ended> {

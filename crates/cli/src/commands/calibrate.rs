@@ -1,35 +1,30 @@
 //! `perjury calibrate`: how many known bugs the runs find, and how often they report a violation on a correct cluster.
 
+use super::blind::Blind;
+use super::campaign::wait;
 use super::real::Audits;
 use super::run::Stderr;
 use crate::exit::{self, usage};
 use crate::output;
-use crate::signals::stop_on_signal;
-use crate::{stores, style};
+use crate::stores;
 use anyhow::{Context, Result};
 use chrono::Utc;
+use perjury_campaign::Campaign;
 use perjury_campaign::audit::AuditPlan;
 use perjury_campaign::audit::real::Real;
-use perjury_campaign::calibrate::blind::Blind;
 use perjury_campaign::calibrate::{
     Calibration, CalibrationError, Calibrations, Design, Outcome, summarise, text,
 };
-use perjury_campaign::{Campaign, CampaignStore, Queue, Until};
-use perjury_run::{Author, CheckConfig, Clusters, Console, Settings, Span};
-use perjury_store::{RunId, Store};
+use perjury_run::{Author, Clusters, Console, Settings, Span};
 use perjury_testbed::Bug;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
-use tokio_util::sync::CancellationToken;
+use std::time::Instant;
 
-/// How often progress is printed.
-const PRINT_EVERY: Duration = Duration::from_secs(2);
 /// Runs at a time for each core. A run waits most of its time, but its three nodes and its clients take CPU time even then.
-const RUNS_PER_CORE: usize = 3;
+const RUNS_PER_CORE: NonZeroUsize = NonZeroUsize::new(3).unwrap();
 /// Audits of the correct cluster in a blind calibration, and the most audits that it may have.
 const CLEAN_AUDITS: usize = 20;
 const AUDITS_MAX: usize = 10_000;
@@ -159,7 +154,6 @@ fn blind(args: &Args, quiet: bool) -> Result<Blind> {
         return Err(usage(format!("a blind calibration must have 1 to {AUDITS_MAX} audits")));
     }
     Ok(Blind {
-        program: std::env::current_exe()?,
         stores: args.store.join(".blind").join(Utc::now().format("%Y%m%dT%H%M%S%.3fZ").to_string()),
         audits,
         plan: AuditPlan {
@@ -206,94 +200,27 @@ fn make(args: &Args, calibrations: &Calibrations, quiet: bool) -> Result<Calibra
         Some(id) => named(calibrations, id)?,
         None => calibrations.create(&design(args)?, Utc::now()).map_err(to_usage_error)?,
     };
-    let Some((campaigns, campaign)) = calibrations.campaign(&id).map_err(to_usage_error)? else {
+    let cores = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
+    let parallel = args.parallel.unwrap_or(cores.saturating_mul(RUNS_PER_CORE));
+    let opened = calibrations.campaign(&id, parallel, args.keep).map_err(to_usage_error)?;
+    let Some((campaigns, campaign)) = opened else {
         return calibrations.load(&id).map_err(to_usage_error);
     };
-    let design = &campaign.search.calibration.as_ref().context("it is not a calibration")?.design;
-    let before = calibrations.load(&id).map_or(0, |c| c.took_ms);
-    let parallel = args.parallel.map_or_else(default_parallel, NonZeroUsize::get);
+    let trials_of =
+        |campaign: Campaign| campaign.search.calibration.context("it is not a calibration");
+    let (began, before) = (Instant::now(), calibrations.load(&id).map_or(0, |c| c.took_ms));
+    let campaign_id = campaign.id.clone();
     console.print(&format!("calibration {id}"));
-    console.print(&format!("seed        {}", design.seed));
-    let began = Instant::now();
-    let ended = execute(&campaigns, &campaign, (parallel, args.keep), &console)?;
-    let took = Span(began.elapsed()).millis().saturating_add(before);
-    let calibration = summarise(&id, design, outcomes(&ended), Utc::now(), (took, parallel));
+    console.print(&format!("seed        {}", trials_of(campaign)?.design.seed));
+    wait(&campaigns, &campaign_id, (Clusters::default(), BTreeSet::new()), None, quiet)?;
+    let trials = trials_of(campaigns.load(&campaign_id)?)?;
+    trials.outcomes.iter().filter_map(Outcome::surprise).for_each(|line| console.print(&line));
+    console.print(&trials.progress());
+    let took = (Span(began.elapsed()).millis().saturating_add(before), parallel.get());
+    let calibration = summarise(&id, &trials.design, &trials.outcomes, Utc::now(), took);
     calibrations.save(&calibration)?;
     console.print(&format!("kept in     {}", calibrations.path(&id)?.display()));
     Ok(calibration)
-}
-
-fn outcomes(campaign: &Campaign) -> &[Outcome] {
-    campaign.search.calibration.as_ref().map(|trials| &trials.outcomes[..]).unwrap_or_default()
-}
-
-/// Has a queue execute the rest of a calibration's campaign, and returns that when it is over or a signal has come.
-fn execute(
-    campaigns: &CampaignStore,
-    campaign: &Campaign,
-    (parallel, keep): (usize, bool),
-    console: &Stderr,
-) -> Result<Campaign> {
-    let executor =
-        super::campaign::executor(campaigns.store().root(), Arc::default(), BTreeSet::new())?;
-    let queue = Queue::new(campaigns.clone(), Arc::new(executor), CheckConfig::default())
-        .in_parallel(parallel);
-    let (began, before) = (Instant::now(), outcomes(campaign).len());
-    tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
-        let (stop, until) = (CancellationToken::new(), Until::Over(campaign.id.clone()));
-        stop_on_signal(stop.clone());
-        let mut work = std::pin::pin!(queue.work(&stop, &until));
-        let mut told = before;
-        loop {
-            let worked = tokio::time::timeout(PRINT_EVERY, &mut work).await.ok();
-            let now = campaigns.load(&campaign.id)?;
-            let new = outcomes(&now).get(told..).unwrap_or_default();
-            for outcome in new {
-                outcome.surprise().iter().for_each(|line| console.print(line));
-                delete_runs(campaigns.store(), &now, outcome, keep);
-            }
-            if !new.is_empty() {
-                told += new.len();
-                console.print(&progress(&now, told - before, began.elapsed()));
-            }
-            if let Some(worked) = worked {
-                worked?;
-                return anyhow::Ok(now);
-            }
-        }
-    })
-}
-
-/// Deletes the attempts at an outcome that were cut short, and its run unless that is of interest.
-fn delete_runs(store: &Store, campaign: &Campaign, outcome: &Outcome, keep: bool) {
-    let Some(run) = campaign.runs.iter().find(|run| run.summary == outcome.key) else { return };
-    let needless = run.run.iter().filter(|_| !keep && !outcome.is_unexpected());
-    for id in needless.chain(&run.earlier).filter_map(|id| id.parse::<RunId>().ok()) {
-        if let Err(error) = store.remove_run(&id) {
-            tracing::warn!(%error, "cannot delete a run of the calibration");
-        }
-    }
-}
-
-/// The progress line, given how long it `took` to make so many runs.
-fn progress(campaign: &Campaign, made: usize, took: Duration) -> String {
-    let (outcomes, counts) = (outcomes(campaign), campaign.counts());
-    let of = |bugs: bool| {
-        let runs = outcomes.iter().filter(move |outcome| outcome.bug.is_some() == bugs);
-        format!("{} of {}", runs.clone().filter(|outcome| outcome.found()).count(), runs.count())
-    };
-    let (done, left) = (outcomes.len(), counts.queued + counts.running);
-    format!(
-        "{done} of {} runs · bug found in {} · correct cluster accused in {} · {} to go",
-        done + left,
-        of(true),
-        of(false),
-        style::span(took.mul_f64(left as f64 / made as f64))
-    )
-}
-
-fn default_parallel() -> usize {
-    std::thread::available_parallelism().map_or(1, NonZeroUsize::get) * RUNS_PER_CORE
 }
 
 fn design(args: &Args) -> Result<Design> {

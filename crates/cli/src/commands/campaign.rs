@@ -459,10 +459,10 @@ fn resume(campaigns: &CampaignStore, args: &ResumeArgs, quiet: bool) -> Result<E
         let agreed = consent::agreed(plans.iter(), &clusters, &BTreeSet::new(), args.yes)?;
         let campaign = campaigns.request(id, RequestedState::Run)?;
         output::write(&format!("{id}\t{}", campaign.state.as_str()))?;
-        let is_interrupted = wait(campaigns, id, (clusters, agreed), None, quiet)?;
+        let waited = wait(campaigns, id, (clusters, agreed), None, quiet)?;
         return conclude(
             campaigns,
-            &Ended::plainly(campaigns.load(id)?, is_interrupted),
+            &Ended::plainly(campaigns.load(id)?, waited),
             (&known, &args.fail_on),
             quiet,
         );

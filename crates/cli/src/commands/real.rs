@@ -47,7 +47,8 @@ pub(super) fn run(
         };
         let name =
             &Vec::from_iter(["kafka", subject.version].into_iter().chain(subject.client)).join("-");
-        let ended = execute(Request { name, seed, settings, audit, store: audits.store }, quiet)?;
+        let (ended, _) =
+            execute(Request { name, seed, settings, audit, store: audits.store }, quiet)?;
         let Some(card) = Scorecard::of(&ended).filter(|_| ended.state.is_over()) else { break };
         // An audit that tried nothing says nothing about a fix.
         if card.effort.faults == 0 {

@@ -87,7 +87,7 @@ impl ProcessExecutor {
     }
 
     /// The CPU time of the children that have executed its rounds and ended, with their clusters.
-    pub(crate) fn cpu_ms(&self) -> u64 {
+    pub fn cpu_ms(&self) -> u64 {
         self.cpu_ms.load(Ordering::Relaxed)
     }
 
@@ -230,8 +230,7 @@ async fn reaped(child: &mut Child, cpu_ms: &AtomicU64) -> std::io::Result<ExitSt
 }
 
 /// The CPU time of all children of this process that have ended, and of theirs, in milliseconds.
-#[must_use]
-pub fn cpu_ms_of_children() -> u64 {
+fn cpu_ms_of_children() -> u64 {
     getrusage(UsageWho::RUSAGE_CHILDREN)
         .map_or(0, |used| (used.user_time() + used.system_time()).num_milliseconds().unsigned_abs())
 }

@@ -59,7 +59,6 @@ pub struct Queue {
     campaigns: CampaignStore,
     executor: Arc<dyn Executor>,
     check_config: CheckConfig,
-    parallel: usize,
     wake: Notify,
     changes: broadcast::Sender<Change>,
 }
@@ -78,13 +77,7 @@ impl Queue {
         check_config: CheckConfig,
     ) -> Queue {
         let (changes, _) = broadcast::channel(CHANGES_KEPT);
-        Queue { campaigns, executor, check_config, parallel: 1, wake: Notify::new(), changes }
-    }
-
-    /// This queue, executing so many runs of a campaign at a time.
-    #[must_use]
-    pub fn in_parallel(self, runs: usize) -> Queue {
-        Queue { parallel: runs.max(1), ..self }
+        Queue { campaigns, executor, check_config, wake: Notify::new(), changes }
     }
 
     /// The campaigns on disk.
@@ -108,8 +101,7 @@ impl Queue {
         let _ = self.changes.send(change);
     }
 
-    /// Executes campaigns, oldest first, until `stop` is cancelled. Waits while another process
-    /// executes campaigns of this store.
+    /// Executes campaigns, oldest first, until `stop` is cancelled. Waits while another process executes campaigns of this store.
     ///
     /// # Errors
     /// [`CampaignStoreError`] when campaigns cannot be read or written: continuing would lose track of runs.
@@ -270,7 +262,7 @@ impl Queue {
         }
         let mut running = FuturesUnordered::new();
         loop {
-            while running.len() < self.parallel && !stop.is_cancelled() {
+            while running.len() < how.parallel.max(1) && !stop.is_cancelled() {
                 let runs = self.due(&campaign);
                 if runs.is_empty() {
                     break;

@@ -83,10 +83,9 @@ pub fn prune(
 /// there were any.
 fn forget_plans(campaigns: &CampaignStore) -> bool {
     let plans = |id: &str| campaigns.root().join(id).join("plans.json");
-    let is_stored = |id: &String| id.parse().is_ok_and(|id| campaigns.store().run_dir(&id).is_ok());
     let mut ended = campaigns.list_where(|id| plans(id).exists());
     ended.retain(|one| {
-        one.state.is_over() && !one.runs.iter().filter_map(|run| run.run.as_ref()).any(is_stored)
+        one.state.is_over() && one.runs.iter().all(|run| run.dir(campaigns.store()).is_none())
     });
     for campaign in &ended {
         if let Err(error) = fs::remove_file(plans(&campaign.id)) {

@@ -41,6 +41,8 @@ pub(crate) trait Search {
 pub(crate) struct Execution {
     /// Whether all queued runs are one round on one cluster. Otherwise each has a cluster to itself.
     pub(crate) in_rounds: bool,
+    /// How many runs with clusters of their own may be in progress, if more than one.
+    pub(crate) parallel: usize,
     /// After how long a run or a round is stopped.
     pub(crate) patience: Option<Duration>,
     /// The releases of Apache Kafka and of client libraries to install before that time begins to count.

@@ -157,11 +157,8 @@ fn is_same_library(one: &Start, other: &Start) -> bool {
 /// Cancels the replays that this one has made needless, because it has shown its findings or could not start.
 pub(crate) fn skip_needless(runs: &mut [CampaignRun], index: usize, store: &Store) {
     let ended = runs[index].clone();
-    let stored = ended
-        .run
-        .as_ref()
-        .filter(|_| !ended.sought.is_empty())
-        .and_then(|id| store.load(&id.parse().ok()?).ok());
+    let dir = ended.dir(store).filter(|_| !ended.sought.is_empty());
+    let stored = dir.and_then(|dir| store.load(dir.id()).ok());
     let Some(record) = stored.map(|run| RunRecord::from(&run.summary)) else { return };
     if record.has_tested() && !ended.sought.iter().all(|signature| record.shows(signature)) {
         return;

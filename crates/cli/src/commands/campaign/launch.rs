@@ -2,7 +2,7 @@
 
 use super::to_usage_error;
 use super::upload::Uploader;
-use super::waiting::wait;
+use super::waiting::{Waited, wait};
 use crate::build_label::{BUILDS, BuildArgs};
 use crate::exit::{self, usage};
 use crate::output;
@@ -73,8 +73,7 @@ pub(crate) struct Ended {
     /// What the server has, after an upload.
     receipt: Option<ShardReceipt>,
     only_new: bool,
-    /// Whether a signal has stopped it before its last run had ended.
-    is_interrupted: bool,
+    pub(crate) waited: Waited,
 }
 
 impl<'a> Launch<'a> {
@@ -209,7 +208,7 @@ impl<'a> Launch<'a> {
             Some(earlier) => Some(earlier),
             None => Some(self.submit()?),
         };
-        let is_interrupted = match (&campaign, &uploader) {
+        let waited = match (&campaign, &uploader) {
             (Some(campaign), _) => {
                 announce(campaign)?;
                 wait(
@@ -223,7 +222,7 @@ impl<'a> Launch<'a> {
             (None, uploader) => {
                 note(&format!("note    shard {} has no run left to make", self.shard()));
                 uploader.iter().try_for_each(Uploader::finish_without_runs)?;
-                false
+                Waited::default()
             }
         };
         if let Some(uploader) = &uploader {
@@ -234,20 +233,20 @@ impl<'a> Launch<'a> {
             campaign,
             receipt: uploader.map(|one| one.receipt()),
             only_new: self.args.only_new,
-            is_interrupted,
+            waited,
         })
     }
 }
 
 impl Ended {
     /// A campaign that was resumed, without any of these options.
-    pub(crate) fn plainly(campaign: Campaign, is_interrupted: bool) -> Ended {
-        Ended { campaign: Some(campaign), receipt: None, only_new: false, is_interrupted }
+    pub(crate) fn plainly(campaign: Campaign, waited: Waited) -> Ended {
+        Ended { campaign: Some(campaign), receipt: None, only_new: false, waited }
     }
 
     /// The exit code, given the one of its runs so far. An engine starts an interrupted shard again, but not one that has a verdict.
     pub(crate) fn code(&self, of_runs: ExitCode) -> ExitCode {
-        if self.is_interrupted { exit::INTERRUPTED.into() } else { of_runs }
+        if self.waited.is_interrupted { exit::INTERRUPTED.into() } else { of_runs }
     }
 
     /// The verdict for the exit code, given the one that the local runs have by themselves.

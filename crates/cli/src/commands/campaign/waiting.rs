@@ -20,19 +20,27 @@ use tokio_util::sync::CancellationToken;
 /// How often the progress of a campaign is looked at.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Waits for a campaign. Where no service executes the campaigns of this store, this process does. Returns whether a signal has
-/// ended the wait before the campaign was over.
+/// How a wait has ended.
+#[derive(Default)]
+pub(crate) struct Waited {
+    /// Whether a signal has ended it before the campaign was over.
+    pub(crate) is_interrupted: bool,
+    /// The CPU time of the rounds that this process has executed.
+    pub(crate) cpu_ms: u64,
+}
+
+/// Waits for a campaign. Where no service executes the campaigns of this store, this process does.
 pub(crate) fn wait(
     campaigns: &CampaignStore,
     id: &str,
     (clusters, agreed): (Clusters, BTreeSet<Access>),
     uploader: Option<&Uploader>,
     quiet: bool,
-) -> Result<bool> {
+) -> Result<Waited> {
     let store = campaigns.store().root();
     leftovers::undo(store, &Stderr { quiet });
-    let executor = executor(store, Arc::new(MachineClusters::new(clusters)), agreed)?;
-    let queue = Queue::new(campaigns.clone(), Arc::new(executor), CheckConfig::default());
+    let executor = Arc::new(executor(store, Arc::new(MachineClusters::new(clusters)), agreed)?);
+    let queue = Queue::new(campaigns.clone(), executor.clone(), CheckConfig::default());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let stop = CancellationToken::new();
@@ -60,7 +68,8 @@ pub(crate) fn wait(
         if let Some(uploader) = uploader {
             uploader.finish(id, &stop).await?;
         }
-        Ok(stop.is_cancelled() && !campaigns.load(id)?.state.is_over())
+        let is_interrupted = stop.is_cancelled() && !campaigns.load(id)?.state.is_over();
+        Ok(Waited { is_interrupted, cpu_ms: executor.cpu_ms() })
     })
 }
 
@@ -118,6 +127,11 @@ async fn show_progress(campaigns: &CampaignStore, id: &str) {
         };
         let of_run = current.1.elapsed().min(Duration::from_millis(run.expected_ms));
         let clock = (time(&campaign.runs[..run.index]) + of_run, time(&campaign.runs));
+        if let Some(trials) = &campaign.search.calibration {
+            let shared = |time: Duration| time.div_f64(trials.parallel.get() as f64);
+            meter.show("calibrating", Some((shared(clock.0), shared(clock.1))), &trials.progress());
+            continue;
+        }
         let n = campaign.counts();
         let verdicts = format!("{} invalid, {} valid, {} unknown", n.invalid, n.valid, n.unknown);
         let noun = if run.sought.is_empty() { "run" } else { "replay" };

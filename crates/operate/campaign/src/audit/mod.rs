@@ -514,7 +514,7 @@ impl Search for Audit {
     fn execution(&self) -> Execution {
         let first = self.bases.first().filter(|_| self.spent_ms() == 0);
         let to_install = first.map(perjury_run::to_install).unwrap_or_default();
-        Execution { in_rounds: true, patience: Some(self.patience()), to_install }
+        Execution { in_rounds: true, parallel: 1, patience: Some(self.patience()), to_install }
     }
 
     fn label(&self, run: usize, provenance: &mut Provenance) {

@@ -10,6 +10,7 @@ use crate::matrix::Resolved;
 use chrono::{DateTime, Utc};
 use perjury_store::{RunId, Store, StoreError, create_private, free_name, write_json};
 use std::fs;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -60,7 +61,7 @@ impl Calibrations {
     /// # Errors
     /// If the design is invalid, or on a file system error.
     pub fn create(&self, design: &Design, now: DateTime<Utc>) -> Result<String, CalibrationError> {
-        let trials = Trials { design: design.clone(), outcomes: Vec::new() };
+        let trials = Trials::new(design.clone(), Vec::new());
         let runs = trials.open_runs()?;
         create_private(&self.root).map_err(StoreError::io("create", &self.root))?;
         let many = || "of this moment: a thousand were begun".to_owned();
@@ -105,21 +106,29 @@ impl Calibrations {
         serde_json::from_slice(&text).map_err(|source| CalibrationError::Json { path, source })
     }
 
-    /// The campaign of a calibration, with its store. `None` if at most the result is there.
+    /// The campaign of a calibration and its store, with these values for [`Trials::parallel`] and [`Trials::keep`] unless another process
+    /// executes it. `None` if at most the result is there.
     ///
     /// # Errors
     /// [`CalibrationError::NoSuchCalibration`] for a malformed identifier, or on a file system error.
     pub fn campaign(
         &self,
         id: &str,
+        parallel: NonZeroUsize,
+        keep: bool,
     ) -> Result<Option<(CampaignStore, Campaign)>, CalibrationError> {
-        let runs = self.path(id)?.join(RUNS);
-        if !runs.is_dir() {
+        let folder = self.path(id)?;
+        if !folder.join(RUNS).is_dir() {
             return Ok(None);
         }
-        let campaigns = CampaignStore::open(Arc::new(Store::open(runs)?))?;
-        let only = campaigns.list().pop();
-        Ok(only.map(|campaign| (campaigns, campaign)))
+        let campaigns = campaigns_in(&folder)?;
+        let lock = campaigns.lock()?;
+        let Some(mut campaign) = campaigns.list().pop() else { return Ok(None) };
+        if let (Some(trials), Some(_)) = (&mut campaign.search.calibration, &lock) {
+            (trials.parallel, trials.keep) = (parallel, keep);
+            campaigns.save(&campaign)?;
+        }
+        Ok(Some((campaigns, campaign)))
     }
 
     /// Saves the summary of a calibration.
@@ -154,9 +163,12 @@ impl Trials {
     ) -> Result<(), CampaignStoreError> {
         let mut campaign = Campaign::new("calibration", runs, now);
         (campaign.search.calibration, campaign.rerun_interrupted) = (Some(Box::new(self)), true);
-        let campaigns = CampaignStore::open(Arc::new(Store::open(folder.join(RUNS))?))?;
-        campaigns.insert(campaign, "", runs).map(drop)
+        campaigns_in(folder)?.insert(campaign, "", runs).map(drop)
     }
+}
+
+pub(super) fn campaigns_in(folder: &Path) -> Result<CampaignStore, CampaignStoreError> {
+    CampaignStore::open(Arc::new(Store::open(folder.join(RUNS))?))
 }
 
 /// Whether the text can name one: no path leads out of the folder.

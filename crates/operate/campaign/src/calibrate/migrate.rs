@@ -1,6 +1,6 @@
 //! Brings the calibrations of releases up to 0.6.0 up to date. They kept their progress in `design.json` and `outcomes.jsonl`.
 
-use super::files::{CALIBRATION, Calibrations};
+use super::files::{CALIBRATION, Calibrations, campaigns_in};
 use super::trials::Trials;
 use crate::campaign_store::CampaignStoreError;
 use chrono::Utc;
@@ -22,8 +22,8 @@ pub(crate) fn migrate(store: &Store) -> Result<(), CampaignStoreError> {
         }
         let is_complete = calibrations.load(&id).is_ok_and(|result| result.complete);
         if !is_complete
-            && matches!(calibrations.campaign(&id), Ok(None))
             && let Some(trials) = trials_in(&folder)
+            && campaigns_in(&folder)?.list().is_empty()
             && let Ok(runs) = trials.open_runs()
         {
             trials.submit(&folder, &runs, Utc::now())?;
@@ -46,5 +46,5 @@ fn trials_in(folder: &Path) -> Option<Trials> {
     let lines = fs::read(folder.join("outcomes.jsonl")).unwrap_or_default();
     let lines = lines.split(|byte| *byte == b'\n');
     let outcomes = lines.filter_map(|line| serde_json::from_slice(line).ok()).collect();
-    Some(Trials { design, outcomes })
+    Some(Trials::new(design, outcomes))
 }

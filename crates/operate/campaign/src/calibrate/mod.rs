@@ -15,7 +15,6 @@
 //! what happens to the writes under one fault has one cause. The chance per trial is the lower end of the interval of the
 //! measured recall, so that few calibration runs promise little.
 
-pub mod blind;
 mod cells;
 mod design;
 mod detect;

@@ -27,9 +27,6 @@ pub struct Outcome {
     pub seed: u64,
     /// `invalid`, `valid` or `unknown`; `none` for a run without a report.
     pub verdict: String,
-    /// Why the verdict is unknown, or would have been.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub reasons: Vec<String>,
     /// The violations, with their cases.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub anomalies: BTreeMap<String, u64>,
@@ -42,17 +39,13 @@ pub struct Outcome {
     /// What was reported without being a violation, with its cases.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub noted: BTreeMap<String, u64>,
-    /// How many faults were witnessed.
-    pub faults: u64,
-    /// How many operations clients invoked.
-    pub operations: u64,
     /// When the violation first showed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detection: Option<Detection>,
     /// Where the report's ledger differs from the recount: empty if nowhere, absent if they were not compared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger_differences: Option<Vec<String>>,
-    /// Its directory below that of the calibration. That of an expected outcome may have been deleted.
+    /// Its directory below that of the calibration, if it was kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
     /// Why the run did not end as planned.
@@ -81,9 +74,6 @@ impl Outcome {
             return outcome;
         };
         outcome.verdict = report.verdict.to_string();
-        outcome.reasons = report.reasons;
-        outcome.faults = report.coverage.faults_witnessed;
-        outcome.operations = report.operations;
         let broken: Vec<_> =
             report.findings.into_iter().filter(|f| f.judgement == Judgement::Violation).collect();
         outcome.signature = broken.first().map(|f| f.signature.clone());

@@ -114,13 +114,10 @@ mod tests {
                 target: trial.cell.target.into(),
                 seed: trial.seed,
                 verdict: if invalid { "invalid" } else { "valid" }.into(),
-                reasons: Vec::new(),
                 anomalies: [("duplicate".to_owned(), 1)].into_iter().filter(|_| invalid).collect(),
                 noted: BTreeMap::new(),
                 causes: Vec::new(),
                 signature: None,
-                faults: 1,
-                operations: 100,
                 detection: invalid.then_some(super::super::detect::Detection {
                     ms: 100 * n as u64,
                     operations: n as u64,

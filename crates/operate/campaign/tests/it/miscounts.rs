@@ -6,11 +6,11 @@ use serde_json::json;
 
 const DIFFERENCE: &str = "lost on orders-0: 0 in the ledger, 2 in the recount";
 
-/// A valid run of the correct cluster, as a line of `outcomes.jsonl` has it.
+/// A valid run of the correct cluster, as the state of a calibration has it.
 fn outcome(differences: Option<&[&str]>) -> Outcome {
     let mut line = json!({
         "key": "clean queue kill leader 7", "bug": null, "workload": "queue", "fault": "kill", "target": "leader", "seed": 7,
-        "verdict": "valid", "faults": 1, "operations": 100, "wall_ms": 1,
+        "verdict": "valid",
     });
     if let Some(differences) = differences {
         line["ledger_differences"] = json!(differences);
