@@ -3,13 +3,37 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 use perjury_campaign::{
-    CampaignState, CampaignStore, Overview, RunState, parse_plan, policy, trend,
+    Campaign, CampaignState, CampaignStore, Overview, RunState, parse_plan, policy, trend,
 };
 use perjury_run::{Author, Clusters};
 use perjury_store::{Index, Policy, Retention, RunId, Store, Triages, disk_usage};
 use serde_json::json;
 use std::fs;
 use std::sync::Arc;
+use tempfile::TempDir;
+
+const NIGHT: &str = "name = \"night\"\nseeds = [1, 2, 3, 4]\n";
+
+/// An empty store. It lasts as long as its folder is held.
+fn opened() -> (TempDir, Arc<Store>, Index, CampaignStore) {
+    let root = tempfile::tempdir().unwrap();
+    let store = Arc::new(Store::open(root.path()).unwrap());
+    let index = Index::open(Arc::clone(&store)).unwrap();
+    let campaigns = CampaignStore::open(Arc::clone(&store)).unwrap();
+    (root, store, index, campaigns)
+}
+
+/// A campaign of the runs of `toml`, whose plan file is `stored`.
+fn created(campaigns: &CampaignStore, toml: &str, stored: &str, now: DateTime<Utc>) -> Campaign {
+    let (plan, clusters) = (parse_plan(toml).unwrap(), Clusters::default());
+    let runs = plan.expand(clusters.for_author(Author::User), &|_| Err("none".into())).unwrap();
+    campaigns.create(&plan.name, stored, false, &runs, now).unwrap()
+}
+
+fn save(campaigns: &CampaignStore, campaign: &Campaign) {
+    let file = campaigns.plan_file(&campaign.id).unwrap().with_file_name("campaign.json");
+    fs::write(file, serde_json::to_string(campaign).unwrap()).unwrap();
+}
 
 fn expired(index: &Index, policy: &Policy, now: DateTime<Utc>) -> Vec<RunId> {
     index.expired(policy, now).unwrap().runs
@@ -42,10 +66,7 @@ fn place(store: &Store, name: &str, at: DateTime<Utc>, verdict: &str) -> RunId {
 
 #[test]
 fn violations_pins_and_unfinished_campaigns_stay_and_plans_have_their_own_rules() {
-    let root = tempfile::tempdir().unwrap();
-    let store = Arc::new(Store::open(root.path()).unwrap());
-    let index = Index::open(Arc::clone(&store)).unwrap();
-    let campaigns = CampaignStore::open(Arc::clone(&store)).unwrap();
+    let (_root, store, index, campaigns) = opened();
     let now = Utc::now();
     let old = |days: i64| now - TimeDelta::days(days);
     let gone = place(&store, "night", old(9), "valid");
@@ -61,13 +82,9 @@ fn violations_pins_and_unfinished_campaigns_stay_and_plans_have_their_own_rules(
     assert_eq!(expired(&index, &policy(&campaigns, rules), now), [gone.clone(), own.clone()]);
 
     let toml = "name = \"release\"\n[keep]\nnewest = 3\n";
-    let runs = parse_plan(toml)
-        .unwrap()
-        .expand(Clusters::default().for_author(Author::User), &|_| Err("none".into()))
-        .unwrap();
     // The rules of a stored plan file hold even if today's release would refuse the file.
     let stored = format!("{toml}[run]\nof_an_earlier_release = 1\n");
-    let campaign = campaigns.create("release", &stored, false, &runs, now).unwrap();
+    let campaign = created(&campaigns, toml, &stored, now);
     let kept = policy(&campaigns, rules);
     assert_eq!(kept.of_names["release"], Retention { days: None, newest: Some(3) });
     assert_eq!(prune(&index, &campaigns, &kept, now), std::slice::from_ref(&gone));
@@ -75,8 +92,7 @@ fn violations_pins_and_unfinished_campaigns_stay_and_plans_have_their_own_rules(
 
     let mut under_way = campaign.clone();
     under_way.runs[0].run = Some(own.to_string());
-    let file = root.path().join(".campaigns").join(&campaign.id).join("campaign.json");
-    fs::write(file, serde_json::to_string(&under_way).unwrap()).unwrap();
+    save(&campaigns, &under_way);
     let none_of_it = Retention { days: Some(0), newest: None };
     let mut all = policy(&campaigns, none_of_it);
     all.of_names.clear();
@@ -86,10 +102,7 @@ fn violations_pins_and_unfinished_campaigns_stay_and_plans_have_their_own_rules(
 /// Deleting runs must not make violations look more likely, whether the runs belong to a campaign or not.
 #[test]
 fn retention_does_not_raise_the_probability_of_a_violation() {
-    let root = tempfile::tempdir().unwrap();
-    let store = Arc::new(Store::open(root.path()).unwrap());
-    let index = Index::open(Arc::clone(&store)).unwrap();
-    let campaigns = CampaignStore::open(Arc::clone(&store)).unwrap();
+    let (_root, store, index, campaigns) = opened();
     let now = Utc::now();
     let day = |n: i64| now - TimeDelta::days(n);
     for (name, count) in [("single", 3), ("night-acks-1", 2)] {
@@ -117,17 +130,9 @@ fn retention_does_not_raise_the_probability_of_a_violation() {
 /// Somebody removed a folder by hand: the campaign still knows its result.
 #[test]
 fn a_campaign_remembers_runs_whose_directories_are_gone() {
-    let root = tempfile::tempdir().unwrap();
-    let store = Arc::new(Store::open(root.path()).unwrap());
-    let index = Index::open(Arc::clone(&store)).unwrap();
-    let campaigns = CampaignStore::open(Arc::clone(&store)).unwrap();
+    let (root, store, index, campaigns) = opened();
     let now = Utc::now();
-    let toml = "name = \"night\"\nseeds = [1, 2, 3, 4]\n";
-    let runs = parse_plan(toml)
-        .unwrap()
-        .expand(Clusters::default().for_author(Author::User), &|_| Err("none".into()))
-        .unwrap();
-    let mut campaign = campaigns.create("night", toml, false, &runs, now).unwrap();
+    let mut campaign = created(&campaigns, NIGHT, NIGHT, now);
     let states = [RunState::Done, RunState::Done, RunState::Interrupted, RunState::Running];
     let verdicts = [Some("valid"), Some("invalid"), None, None];
     for ((run, state), verdict) in campaign.runs.iter_mut().zip(states).zip(verdicts) {
@@ -140,8 +145,7 @@ fn a_campaign_remembers_runs_whose_directories_are_gone() {
         (run.run, run.state) = (Some(id.to_string()), state);
         run.verdict = verdict.map(str::to_owned);
     }
-    let file = root.path().join(".campaigns").join(&campaign.id).join("campaign.json");
-    fs::write(file, serde_json::to_string(&campaign).unwrap()).unwrap();
+    save(&campaigns, &campaign);
     fs::remove_dir_all(root.path().join("night")).unwrap();
     index.refresh_all().unwrap();
     let t = trend(&index, &campaigns, "night").unwrap();
@@ -151,10 +155,8 @@ fn a_campaign_remembers_runs_whose_directories_are_gone() {
 
 #[test]
 fn a_size_limit_keeps_examples_decisions_pins_and_all_counts() {
-    let root = tempfile::tempdir().unwrap();
-    let store = Arc::new(Store::open(root.path()).unwrap());
-    let (index, now) = (Index::open(Arc::clone(&store)).unwrap(), Utc::now());
-    let campaigns = CampaignStore::open(Arc::clone(&store)).unwrap();
+    let (root, store, index, campaigns) = opened();
+    let now = Utc::now();
     let runs = Vec::from_iter((0..12).map(|night| {
         let verdict = if night < 8 { "invalid" } else { "valid" };
         let id = place(&store, "night", now - TimeDelta::days(12 - night), verdict);
@@ -198,10 +200,7 @@ fn every_rule_keeps_what_people_refer_to() {
     let by_age = Policy::from(Retention { days: Some(0), newest: None });
     let by_size = Policy { max_bytes: Some(1), ..Policy::default() };
     for policy in [by_number, by_age, by_size] {
-        let root = tempfile::tempdir().unwrap();
-        let store = Arc::new(Store::open(root.path()).unwrap());
-        let index = Index::open(Arc::clone(&store)).unwrap();
-        let campaigns = CampaignStore::open(Arc::clone(&store)).unwrap();
+        let (root, store, index, campaigns) = opened();
         let [plain, ticket, decided, shared, once_shared] =
             [5, 4, 3, 2, 1].map(|days| place(&store, "a", now - TimeDelta::days(days), "valid"));
         store.run_dir(&ticket).unwrap().record_ticket("https://bugs.example/1").unwrap();
@@ -224,16 +223,9 @@ fn every_rule_keeps_what_people_refer_to() {
 
 #[test]
 fn a_campaign_has_the_same_totals_after_its_runs_were_deleted() {
-    let root = tempfile::tempdir().unwrap();
-    let store = Arc::new(Store::open(root.path()).unwrap());
-    let (index, now) = (Index::open(Arc::clone(&store)).unwrap(), Utc::now());
-    let campaigns = CampaignStore::open(Arc::clone(&store)).unwrap();
-    let toml = "name = \"night\"\nseeds = [1, 2, 3, 4]\n";
-    let runs = parse_plan(toml)
-        .unwrap()
-        .expand(Clusters::default().for_author(Author::User), &|_| Err("none".into()))
-        .unwrap();
-    let mut campaign = campaigns.create("night", toml, false, &runs, now).unwrap();
+    let (root, store, index, campaigns) = opened();
+    let now = Utc::now();
+    let mut campaign = created(&campaigns, NIGHT, NIGHT, now);
     for (run, days) in campaign.runs.iter_mut().zip(1..) {
         let id = place(&store, "night", now - TimeDelta::days(days), "invalid");
         let dir = store.run_dir(&id).unwrap();
@@ -244,8 +236,7 @@ fn a_campaign_has_the_same_totals_after_its_runs_were_deleted() {
         run.verdict = Some("invalid".into());
     }
     campaign.state = CampaignState::Done;
-    let file = root.path().join(".campaigns").join(&campaign.id).join("campaign.json");
-    fs::write(file, serde_json::to_string(&campaign).unwrap()).unwrap();
+    save(&campaigns, &campaign);
     let before = Overview::read(&campaign, &campaigns, &index).unwrap();
     assert!(before.conclusion.contains("4 runs duplicated 10"), "{}", before.conclusion);
     // A full disk has cut an earlier record within a character.

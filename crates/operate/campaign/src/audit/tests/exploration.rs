@@ -13,7 +13,7 @@ fn an_audit_spends_its_time_on_all_workloads_side_by_side() {
     for (settings, seed) in
         ["", KAFKA].into_iter().flat_map(|settings| (0..10).map(move |seed| (settings, seed)))
     {
-        let (audit, plans) = played(settings, seed, &survey(), |_, _| ());
+        let (audit, plans) = clean(5, settings, seed);
         assert!(
             (280_000..=300_000).contains(&audit.spent_ms()),
             "seed {seed}: {}",
@@ -48,7 +48,7 @@ fn an_audit_spends_its_time_on_all_workloads_side_by_side() {
 
 #[test]
 fn a_long_audit_tries_the_whole_table_and_each_written_schedule() {
-    let (audit, plans) = play(begun_as(&lasting(180), KAFKA, 1).unwrap(), &survey(), |_, _| ());
+    let (audit, plans) = clean(180, KAFKA, 1);
     assert_eq!(WRITTEN.len(), include_str!("../written.toml").matches("[[schedule]]").count());
     for one in WRITTEN.iter() {
         let is_known = perjury_report::catalogue::brief::brief(&one.bug).is_some()
@@ -106,9 +106,8 @@ fn most_default_audits_of_kafka_partition_the_network() {
 
 #[test]
 fn no_consumer_waits_for_more_bytes_than_it_may_be_sent() {
-    for settings in ["", "properties = { 'fetch.min.bytes' = 65536 }"] {
-        let begun = begun_as(&lasting(120), settings, 1).unwrap();
-        let plans = play(begun, &survey(), |_, _| ()).1;
+    let drawn = Vec::from_iter((0..5).flat_map(|seed| clean(30, "", seed).1));
+    for plans in [drawn, clean(30, "properties = { 'fetch.min.bytes' = 65536 }", 1).1] {
         let has = |plan: &RunPlan, name| plan.worker.client.properties.expose().contains_key(name);
         let waiting = Vec::from_iter(plans.iter().filter(|plan| has(plan, "fetch.min.bytes")));
         assert!(waiting.len() > 20);
@@ -130,7 +129,7 @@ fn written_schedules_can_be_switched_off() {
 #[test]
 fn what_the_user_has_set_stays_fixed_and_nothing_else() {
     let given = "cluster = 'kafka'\nproperties = { 'compression.type' = 'lz4' }\npartitions = 2\nrate = 50\ncluster_set = { 'num.replica.fetchers' = 2 }";
-    let (audit, plans) = play(begun_as(&lasting(60), given, 1).unwrap(), &survey(), |_, _| ());
+    let (audit, plans) = clean(60, given, 1);
     for RunPlan { worker, cluster, .. } in &plans {
         assert_eq!(
             (
@@ -237,7 +236,7 @@ fn one_repetition_serves_all_findings_of_its_run_and_the_search_goes_on_between_
 
 #[test]
 fn a_fault_that_hits_several_runs_counts_once() {
-    let (audit, plans) = played("", 1, &survey(), |_, _| ());
+    let (audit, plans) = clean(5, "", 1);
     let own = |plan: &RunPlan| {
         plan.worker.schedule.len() - plan.round.as_ref().unwrap().shared_faults.len()
     };

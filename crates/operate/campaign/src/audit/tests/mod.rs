@@ -1,8 +1,10 @@
 use super::*;
-use crate::campaign::{Campaign, CampaignState};
+use crate::campaign::CampaignState;
+use parking_lot::Mutex;
 use perjury_history::{FaultType, Maintenance};
 use perjury_run::{Author, Clusters, Promise};
 use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
 
 /// An audit that begins with its rounds, without the workload `protocol`.
 fn begun_as(plan: &AuditPlan, settings: &str, seed: u64) -> Result<(Audit, Vec<RunPlan>), String> {
@@ -84,6 +86,15 @@ fn played(
     play(begun(settings, seed).unwrap(), survey, show)
 }
 
+/// An audit of so many minutes in which every run is clean. Planning takes long, so each is played once for all tests.
+fn clean(minutes: u64, settings: &str, seed: u64) -> (Audit, Vec<RunPlan>) {
+    type Shared = Arc<OnceLock<(Audit, Vec<RunPlan>)>>;
+    static ALL: Mutex<BTreeMap<(u64, String, u64), Shared>> = Mutex::new(BTreeMap::new());
+    let shared = Arc::clone(ALL.lock().entry((minutes, settings.to_owned(), seed)).or_default());
+    let begun = || begun_as(&lasting(minutes), settings, seed).unwrap();
+    shared.get_or_init(|| play(begun(), &survey(), |_, _| ())).clone()
+}
+
 fn lasting(minutes: u64) -> AuditPlan {
     AuditPlan { time_limit: Some(Span::of_millis(minutes * 60_000)), ..AuditPlan::default() }
 }
@@ -91,15 +102,16 @@ fn lasting(minutes: u64) -> AuditPlan {
 mod exploration;
 mod production;
 mod sequences;
+mod stored;
+
+fn finished(audit: Audit) -> Campaign {
+    let mut campaign = Campaign::new("a", &[], chrono::DateTime::UNIX_EPOCH);
+    (campaign.state, campaign.search.audit) = (CampaignState::Done, Some(Box::new(audit)));
+    campaign
+}
 
 fn scorecard(audit: Audit) -> Scorecard {
-    let campaign = Campaign {
-        id: "a-1".into(),
-        state: CampaignState::Done,
-        audit: Some(Box::new(audit)),
-        ..Campaign::new("a", &[], chrono::DateTime::UNIX_EPOCH)
-    };
-    Scorecard::of(&campaign).unwrap()
+    Scorecard::of(&finished(audit)).unwrap()
 }
 
 fn standing(card: &Scorecard, promise: Promise) -> Standing {
@@ -109,9 +121,7 @@ fn standing(card: &Scorecard, promise: Promise) -> Standing {
 #[test]
 fn the_runs_follow_from_the_seed_and_not_from_the_bug() {
     let schedules = |settings, seed| {
-        Vec::from_iter(
-            played(settings, seed, &survey(), |_, _| ()).1.into_iter().map(|plan| plan.worker),
-        )
+        Vec::from_iter(clean(5, settings, seed).1.into_iter().map(|plan| plan.worker))
     };
     assert_eq!(schedules("", 1), schedules("bugs = ['torn-end-txn']", 1));
     assert_ne!(schedules("", 1), schedules("", 2));
@@ -161,12 +171,8 @@ fn a_cluster_with_a_login_gets_its_share_of_the_load_and_drawn_settings() {
                  sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=\"a\" password=\"b\";\n";
     std::fs::write(&file, login).unwrap();
     for client in ["librdkafka", "java"] {
-        let (audit, plans) = played(
-            &format!("command_config = {file:?}\nclient = '{client}'"),
-            1,
-            &survey(),
-            |_, _| (),
-        );
+        let (audit, plans) =
+            clean(5, &format!("command_config = {file:?}\nclient = '{client}'"), 1);
         assert!(
             plans[1..]
                 .iter()
@@ -207,7 +213,7 @@ fn offsets_are_kept_only_after_a_paused_leader_if_there_can_be_one() {
 
 #[test]
 fn brokers_that_claim_to_flush_keep_durability_only_if_all_were_killed_at_once() {
-    let (audit, _) = played("", 1, &survey(), |_, _| ());
+    let (audit, _) = clean(5, "", 1);
     let of_all = audit.turns[..3].iter().flat_map(|turn| &turn.strikes);
     assert!(of_all.map(|(_, one)| one).any(|one| one.kills_all() && one.brief));
     let spared = |_, outcome: &mut Outcome| outcome.struck.retain(|one| !one.kills_all());
@@ -230,12 +236,8 @@ fn after_its_survey_a_hanging_cluster_is_given_up_at_the_time_limit() {
 
 #[test]
 fn every_run_of_an_upgrade_upgrades() {
-    let (_, plans) = played(
-        "cluster = 'kafka'\ncluster_version = '3.9.2'\nupgrade_to = '4.4.0'",
-        1,
-        &survey(),
-        |_, _| (),
-    );
+    let (_, plans) =
+        clean(5, "cluster = 'kafka'\ncluster_version = '3.9.2'\nupgrade_to = '4.4.0'", 1);
     for plan in plans {
         assert_eq!(plan.validate(), Ok(()));
         assert!(
@@ -272,7 +274,7 @@ fn a_promise_is_kept_only_by_conclusive_runs_with_faults() {
 
 #[test]
 fn settings_that_rule_out_transactions_promise_none() {
-    let card = scorecard(played("acks = '1'", 1, &survey(), |_, _| ()).0);
+    let card = scorecard(clean(5, "acks = '1'", 1).0);
     assert_eq!(standing(&card, Promise::AtomicTransactions), Standing::NotPromised);
     assert_eq!(standing(&card, Promise::CommittedOffsets), Standing::Kept);
 }
@@ -304,7 +306,7 @@ fn what_an_audit_decides_or_avoids_is_refused() {
 #[test]
 fn a_lost_answer_says_nothing_about_durability_and_kills_nothing_about_late_requests() {
     let remark = |settings, promise| {
-        let card = scorecard(played(settings, 1, &survey(), |_, _| ()).0);
+        let card = scorecard(clean(5, settings, 1).0);
         assert_eq!(standing(&card, promise), Standing::NotTested);
         card.rows.into_iter().find(|row| row.promise == promise).unwrap().remark.unwrap()
     };
@@ -316,10 +318,7 @@ fn a_lost_answer_says_nothing_about_durability_and_kills_nothing_about_late_requ
         remark("nemesis = ['kill']", Promise::Isolation),
         "It held under a killed broker. Not tried: a late EndTxn."
     );
-    assert_eq!(
-        scorecard(played("", 1, &survey(), |_, _| ()).0).verdict,
-        perjury_checker::Verdict::Valid
-    );
+    assert_eq!(scorecard(clean(5, "", 1).0).verdict, perjury_checker::Verdict::Valid);
 }
 
 #[test]
@@ -443,10 +442,10 @@ fn only_a_cluster_that_promises_to_survive_it_loses_data_and_then_durability_nee
     assert!(plans.iter().all(|plan| plan.validate().is_ok()));
     assert!(!plans.iter().any(|plan| loses(plan) && plan.worker.has_transactions()));
     assert_eq!(standing(&scorecard(audit), Promise::Durability), Standing::Kept);
-    let (audit, _) = played("cluster = 'kafka'\nnemesis = ['kill']", 1, &survey(), |_, _| ());
+    let (audit, _) = clean(5, "cluster = 'kafka'\nnemesis = ['kill']", 1);
     assert_eq!(standing(&scorecard(audit), Promise::Durability), Standing::NotTested);
     for weak in ["acks = '1'", "min_insync_replicas = 1", "nodes = 1"] {
-        let (_, plans) = played(&format!("cluster = 'kafka'\n{weak}"), 1, &survey(), |_, _| ());
+        let (_, plans) = clean(5, &format!("cluster = 'kafka'\n{weak}"), 1);
         assert!(!plans.iter().any(loses), "{weak}");
     }
 }

@@ -23,8 +23,7 @@ fn is_plain(turn: &Turn) -> bool {
 #[test]
 fn first_turns_and_other_clusters_get_none_of_it() {
     for seed in 0..5 {
-        let (audit, plans) =
-            play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), |_, _| ());
+        let (audit, plans) = clean(30, KAFKA, seed);
         assert!(audit.turns[..9].iter().all(is_plain), "seed {seed}");
         assert!(audit.turns.iter().any(|turn| turn.is_tiered), "seed {seed}");
         assert!(
@@ -41,7 +40,7 @@ fn first_turns_and_other_clusters_get_none_of_it() {
             let has_limit = plan.cluster.settings.expose().contains_key("message.max.bytes");
             assert_eq!(has_limit, plan.worker.topic.configs.contains_key("max.message.bytes"));
         }
-        let (embedded, _) = play(begun_as(&lasting(30), "", seed).unwrap(), &survey(), |_, _| ());
+        let (embedded, _) = clean(30, "", seed);
         assert!(embedded.turns.iter().all(is_plain), "seed {seed}");
         // This needs only the protocol.
         assert!(embedded.turns.iter().any(|turn| turn.drawn.contains_key("mixed_protocols")));
@@ -52,8 +51,7 @@ fn first_turns_and_other_clusters_get_none_of_it() {
 #[test]
 fn later_rounds_of_groups_and_transactions_end_with_a_move_of_the_coordinators() {
     let moves = |plan: &RunPlan| plan.round.as_ref().unwrap().moves_coordinators;
-    let plans =
-        |given: &str| play(begun_as(&lasting(30), given, 1).unwrap(), &survey(), |_, _| ()).1;
+    let plans = |given: &str| clean(30, given, 1).1;
     let of_kafka = plans(KAFKA);
     assert!(!of_kafka[..9].iter().any(moves));
     for (workload, is_moved) in
@@ -104,8 +102,7 @@ fn nothing_is_drawn_that_contradicts_these_options() {
         "workload = 'queue'\nfirst_offset = 9",
         "tiered_storage = false",
     ] {
-        let begun = begun_as(&lasting(20), &format!("{KAFKA}\n{given}"), 1).unwrap();
-        let (_, plans) = play(begun, &survey(), |_, _| ());
+        let (_, plans) = clean(20, &format!("{KAFKA}\n{given}"), 1);
         assert_eq!(plans.iter().try_for_each(RunPlan::validate), Ok(()), "{given}");
     }
 }
@@ -133,7 +130,7 @@ fn files_whose_loss_has_ended_a_broker_are_not_lost_again() {
 #[test]
 fn half_an_hour_has_large_mixed_groups_at_the_limit_of_a_batch() {
     for seed in 0..8 {
-        let (audit, _) = play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), |_, _| ());
+        let (audit, _) = clean(30, KAFKA, seed);
         let has_all =
             |turn: &Turn, names: &[&str]| names.iter().all(|name| turn.drawn.contains_key(*name));
         let in_cluster = |turn: &Turn, name: &str| {
@@ -155,7 +152,7 @@ fn half_an_hour_has_large_mixed_groups_at_the_limit_of_a_batch() {
 #[test]
 fn no_value_of_the_later_rounds_is_repeated_while_another_is_untried() {
     for seed in 0..8 {
-        let (audit, _) = play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), |_, _| ());
+        let (audit, _) = clean(30, KAFKA, seed);
         let sizes =
             Vec::from_iter(audit.turns.iter().filter_map(|turn| turn.drawn.get("member_size")));
         assert!(sizes.len() > 1, "seed {seed}");
@@ -168,7 +165,7 @@ fn no_value_of_the_later_rounds_is_repeated_while_another_is_untried() {
 
 /// For each run of `queue` with short reads, whether its brokers met no other fault.
 fn short_reads_of_half_an_hour(seed: u64) -> Vec<bool> {
-    let (_, plans) = play(begun_as(&lasting(30), KAFKA, seed).unwrap(), &survey(), |_, _| ());
+    let (_, plans) = clean(30, KAFKA, seed);
     let readers = plans.iter().filter(|plan| {
         plan.worker.workload == Workload::Queue
             && plan.worker.fault_kinds().contains(&FaultType::StoreShortRead)

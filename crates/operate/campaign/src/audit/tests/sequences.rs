@@ -14,7 +14,7 @@ fn whole(
         (toml::from_str(settings).unwrap(), Clusters::default());
     let mut round =
         AuditPlan::default().begin("a", &settings, 1, clusters.for_author(Author::User)).unwrap();
-    let audit = *round[0].audit.take().unwrap();
+    let audit = *round[0].search.audit.take().unwrap();
     play((audit, round.into_iter().map(|run| run.plan).collect()), survey, show)
 }
 
