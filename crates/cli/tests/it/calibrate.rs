@@ -4,6 +4,7 @@ use crate::support;
 use crate::support::{alone, perjury, processes_of, stderr, stdout};
 use serde_json::Value;
 use std::fs;
+use std::path::Path;
 
 /// Bugs that show within a few seconds under any machine load, each of a different kind.
 const BUGS: [&str; 4] = ["duplicate-on-retry", "sequence-wrap", "corrupt-record", "index-mixup"];
@@ -13,12 +14,37 @@ fn json(output: &std::process::Output) -> Value {
         .unwrap_or_else(|e| panic!("no JSON ({e}): {}\n{}", stdout(output), stderr(output)))
 }
 
-/// A ledger that differs from the recount fails the calibration whose outcomes are at this path.
-fn a_miscount_fails_the_calibration(path: &std::path::Path, store: &str) {
-    let lines = fs::read_to_string(path).expect("the outcomes");
-    let wrong = r#""ledger_differences":["lost on orders-0: 0 in the ledger, 2 in the recount"]"#;
-    fs::write(path, lines.replacen(r#""ledger_differences":[]"#, wrong, 1))
-        .expect("writable outcomes");
+/// Where the campaign of a calibration has its outcomes.
+const OUTCOMES: &str = "/calibration/outcomes";
+
+/// Changes the campaign of a calibration, and returns its outcomes.
+fn edited(folder: &Path, edit: impl FnOnce(&mut Value)) -> Vec<Value> {
+    let entries = fs::read_dir(folder.join("runs/.campaigns")).unwrap();
+    let mut files = entries.map(|entry| entry.unwrap().path().join("campaign.json"));
+    let path = files.find(|file| file.exists()).unwrap();
+    let mut campaign: Value = fs::read_to_string(&path).unwrap().parse().unwrap();
+    edit(&mut campaign);
+    fs::write(path, campaign.to_string()).unwrap();
+    campaign.pointer(OUTCOMES).unwrap().as_array().unwrap().clone()
+}
+
+/// Makes a campaign look as if its executor was killed after so many outcomes.
+fn cut_short(campaign: &mut Value, after: usize) {
+    let lost = campaign.pointer_mut(OUTCOMES).unwrap().as_array_mut().unwrap().split_off(after);
+    for run in campaign["runs"].as_array_mut().unwrap() {
+        if lost.iter().any(|outcome| outcome["key"] == run["summary"]) {
+            run["state"] = "running".into();
+        }
+    }
+    campaign["state"] = "running".into();
+}
+
+/// A ledger that differs from the recount fails the calibration in this folder.
+fn a_miscount_fails_the_calibration(folder: &Path, store: &str) {
+    let wrong = vec!["lost on orders-0: 0 in the ledger, 2 in the recount"];
+    edited(folder, |campaign| {
+        campaign.pointer_mut(OUTCOMES).unwrap()[0]["ledger_differences"] = wrong.into()
+    });
     let failed = perjury(&["calibrate", "--resume", "--store", store]);
     assert_eq!(failed.status.code(), Some(1), "{}", stderr(&failed));
     assert!(stdout(&failed).contains("lost on orders-0: 0 in the ledger"), "{}", stdout(&failed));
@@ -64,12 +90,9 @@ fn calibrated(bugs: &[&str], clean: usize) {
     }
     assert!(said.contains(&format!("{runs} of {runs} runs")), "progress is told: {said}");
 
-    // Simulate an interruption: a third of the lines are missing or torn. Only those runs are repeated.
+    // Simulate an interruption: a third of the outcomes are missing. Only those runs are repeated.
     let folder = dir.path().join(".calibrations").join(result["id"].as_str().unwrap());
-    let path = folder.join("outcomes.jsonl");
-    let text = fs::read_to_string(&path).unwrap();
-    let kept: Vec<&str> = text.lines().take(runs * 2 / 3).collect();
-    fs::write(&path, format!("{}\n{{\"key\":\"torn", kept.join("\n"))).unwrap();
+    let kept = edited(&folder, |campaign| cut_short(campaign, runs * 2 / 3));
     let again = perjury(&["calibrate", "--resume", "--store", store, "--parallel", "3"]);
     let told = stdout(&again);
     assert_eq!(again.status.code(), Some(0), "{told}{}", stderr(&again));
@@ -77,11 +100,11 @@ fn calibrated(bugs: &[&str], clean: usize) {
         told.contains(&format!("{runs} runs")) && told.contains("1/1") && told.contains("0/"),
         "{told}"
     );
-    let lines = fs::read_to_string(&path).unwrap();
-    assert_eq!(lines.lines().count(), runs);
-    assert!(kept.iter().all(|line| lines.lines().any(|now| now == *line)), "kept lines stay");
+    let outcomes = edited(&folder, |_| ());
+    assert_eq!(outcomes.len(), runs);
+    assert!(outcomes.starts_with(&kept), "kept outcomes stay");
 
-    a_miscount_fails_the_calibration(&path, store);
+    a_miscount_fails_the_calibration(&folder, store);
 
     // Its measurements appear next to the verdict of a run in this store that is long enough for such a trial.
     let run = support::run(
