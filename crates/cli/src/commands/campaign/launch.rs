@@ -158,18 +158,16 @@ impl<'a> Launch<'a> {
     fn connect(&mut self, server: &str) -> Result<Uploader> {
         let mut shard =
             LocalShard { key: self.key()?, shard: self.shard(), skipped: BTreeSet::new() };
-        let report =
-            ShardReport {
-                name: self.whole.name.clone(),
-                toml: public_plan(&self.submission.toml),
-                shards: shard.shard.count,
-                provenance: self.submission.provenance.clone(),
-                total_runs: self.total_runs,
-                audit: self.submission.runs.first().and_then(|run| {
-                    Some(Box::new(run.search.audit.as_ref()?.without_private_text()))
-                }),
-                finished_with: None,
-            };
+        let audit = self.submission.runs.first().and_then(|run| run.search.audit.as_ref());
+        let report = ShardReport {
+            name: self.whole.name.clone(),
+            toml: public_plan(&self.submission.toml),
+            shards: shard.shard.count,
+            provenance: self.submission.provenance.clone(),
+            total_runs: self.total_runs,
+            audit: audit.map(|audit| Box::new(audit.without_private_text())),
+            finished_with: None,
+        };
         let uploader = Uploader::begin(server, &shard, report, self.campaigns)?;
         let receipt = uploader.receipt();
         self.submission.runs = self.part(&receipt)?;
