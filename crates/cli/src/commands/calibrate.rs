@@ -1,28 +1,30 @@
 //! `perjury calibrate`: how many known bugs the runs find, and how often they report a violation on a correct cluster.
 
+use super::blind::Blind;
+use super::campaign::wait;
 use super::real::Audits;
 use super::run::Stderr;
 use crate::exit::{self, usage};
 use crate::output;
-use crate::signals::stop_on_signal;
 use crate::stores;
-use anyhow::Result;
+use anyhow::{Context, Result};
 use chrono::Utc;
-use perjury_campaign::audit::blind::Blind;
+use perjury_campaign::Campaign;
+use perjury_campaign::audit::AuditPlan;
 use perjury_campaign::audit::real::Real;
 use perjury_campaign::calibrate::{
-    Calibration, CalibrationError, CalibrationRunner, Calibrations, Design, summarise, text,
+    Calibration, CalibrationError, Calibrations, Design, Outcome, summarise, text,
 };
 use perjury_run::{Author, Clusters, Console, Settings, Span};
 use perjury_testbed::Bug;
+use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
-use tokio_util::sync::CancellationToken;
+use std::time::Instant;
 
 /// Runs at a time for each core. A run waits most of its time, but its three nodes and its clients take CPU time even then.
-const RUNS_PER_CORE: usize = 3;
+const RUNS_PER_CORE: NonZeroUsize = NonZeroUsize::new(3).unwrap();
 /// Audits of the correct cluster in a blind calibration, and the most audits that it may have.
 const CLEAN_AUDITS: usize = 20;
 const AUDITS_MAX: usize = 10_000;
@@ -145,9 +147,6 @@ fn blind(args: &Args, quiet: bool) -> Result<Blind> {
     let of_bugs = (0..args.seeds.unwrap_or(1).min(AUDITS_MAX as u64 + 1))
         .flat_map(|_| bugs.iter().copied().map(Some));
     let all = of_bugs.chain(std::iter::repeat_n(None, args.clean.unwrap_or(CLEAN_AUDITS)));
-    let mut options =
-        Vec::from_iter(args.time_limit.map(|limit| format!("--time-limit={}ms", limit.millis())));
-    options.extend(args.by_clock.then(|| "--by-clock".to_owned()));
     // An audit's runs have the seeds after its own.
     let audits: Vec<_> =
         all.zip((0..).map(|n: u64| seed.wrapping_add(n * 1_000))).take(AUDITS_MAX + 1).collect();
@@ -155,10 +154,14 @@ fn blind(args: &Args, quiet: bool) -> Result<Blind> {
         return Err(usage(format!("a blind calibration must have 1 to {AUDITS_MAX} audits")));
     }
     Ok(Blind {
-        program: std::env::current_exe()?,
         stores: args.store.join(".blind").join(Utc::now().format("%Y%m%dT%H%M%S%.3fZ").to_string()),
         audits,
-        options,
+        plan: AuditPlan {
+            time_limit: args.time_limit,
+            fail_fast: true,
+            by_clock: args.by_clock,
+            ..AuditPlan::default()
+        },
         parallel: args.parallel.map_or(1, NonZeroUsize::get),
         keep: args.keep,
     })
@@ -195,39 +198,29 @@ fn make(args: &Args, calibrations: &Calibrations, quiet: bool) -> Result<Calibra
     let console = Stderr { quiet };
     let id = match &args.resume {
         Some(id) => named(calibrations, id)?,
-        None => {
-            let design = design(args)?;
-            design.trials().map_err(|e| usage(e.to_string()))?;
-            calibrations.create(&design, Utc::now())?
-        }
+        None => calibrations.create(&design(args)?, Utc::now()).map_err(to_usage_error)?,
     };
-    let design = calibrations.design(&id).map_err(to_usage_error)?;
-    let before = calibrations.load(&id).map_or(0, |c| c.took_ms);
-    let parallel = args.parallel.map_or_else(default_parallel, NonZeroUsize::get);
+    let cores = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
+    let parallel = args.parallel.unwrap_or(cores.saturating_mul(RUNS_PER_CORE));
+    let opened = calibrations.campaign(&id, parallel, args.keep).map_err(to_usage_error)?;
+    let Some((campaigns, campaign)) = opened else {
+        return calibrations.load(&id).map_err(to_usage_error);
+    };
+    let trials_of =
+        |campaign: Campaign| campaign.search.calibration.context("it is not a calibration");
+    let (began, before) = (Instant::now(), calibrations.load(&id).map_or(0, |c| c.took_ms));
+    let campaign_id = campaign.id.clone();
     console.print(&format!("calibration {id}"));
-    console.print(&format!("seed        {}", design.seed));
-    let runner = CalibrationRunner { program: std::env::current_exe()?, parallel, keep: args.keep };
-    let began = Instant::now();
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let outcomes = runtime.block_on(async {
-        let stop = CancellationToken::new();
-        stop_on_signal(stop.clone());
-        runner.run(calibrations, &id, &stop, &console).await
-    });
-    let took = millis(began.elapsed()).saturating_add(before);
-    let outcomes = outcomes.map_err(to_usage_error)?;
-    let calibration = summarise(&id, &design, &outcomes, Utc::now(), (took, parallel));
+    console.print(&format!("seed        {}", trials_of(campaign)?.design.seed));
+    wait(&campaigns, &campaign_id, (Clusters::default(), BTreeSet::new()), None, quiet)?;
+    let trials = trials_of(campaigns.load(&campaign_id)?)?;
+    trials.outcomes.iter().filter_map(Outcome::surprise).for_each(|line| console.print(&line));
+    console.print(&trials.progress());
+    let took = (Span(began.elapsed()).millis().saturating_add(before), parallel.get());
+    let calibration = summarise(&id, &trials.design, &trials.outcomes, Utc::now(), took);
     calibrations.save(&calibration)?;
     console.print(&format!("kept in     {}", calibrations.path(&id)?.display()));
     Ok(calibration)
-}
-
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
-}
-
-fn default_parallel() -> usize {
-    std::thread::available_parallelism().map_or(1, NonZeroUsize::get) * RUNS_PER_CORE
 }
 
 fn design(args: &Args) -> Result<Design> {

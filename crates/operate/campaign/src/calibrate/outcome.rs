@@ -1,7 +1,8 @@
-//! The outcome of one calibration run: a line of `outcomes.jsonl`.
+//! The outcome of one calibration run.
 
 use super::design::Trial;
 use super::detect::{Detection, detect};
+use super::files::RUNS;
 use super::recount::{ledger_differences, recount};
 use perjury_checker::{Judgement, Report};
 use perjury_store::RunDir;
@@ -26,9 +27,6 @@ pub struct Outcome {
     pub seed: u64,
     /// `invalid`, `valid` or `unknown`; `none` for a run without a report.
     pub verdict: String,
-    /// Why the verdict is unknown, or would have been.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub reasons: Vec<String>,
     /// The violations, with their cases.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub anomalies: BTreeMap<String, u64>,
@@ -41,29 +39,23 @@ pub struct Outcome {
     /// What was reported without being a violation, with its cases.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub noted: BTreeMap<String, u64>,
-    /// How many faults were witnessed.
-    pub faults: u64,
-    /// How many operations clients invoked.
-    pub operations: u64,
     /// When the violation first showed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detection: Option<Detection>,
     /// Where the report's ledger differs from the recount: empty if nowhere, absent if they were not compared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger_differences: Option<Vec<String>>,
-    /// The total duration of the run, in milliseconds.
-    pub wall_ms: u64,
-    /// Its directory below that of the calibration, where it was kept.
+    /// Its directory below that of the calibration, if it was kept.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<String>,
-    /// Why there is no report.
+    /// Why the run did not end as planned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
 }
 
 impl Outcome {
-    /// The outcome of the run in this directory; `problem` is why it has no report.
-    pub(super) fn of(trial: &Trial, dir: &RunDir, problem: Option<String>, wall_ms: u64) -> Self {
+    /// The outcome of the run in this directory; `problem` is why it did not end as planned.
+    pub(super) fn of(trial: &Trial, dir: &RunDir, problem: Option<String>) -> Self {
         let report: Option<Report> = dir.report().unwrap_or_default();
         let mut outcome = Outcome {
             key: trial.key(),
@@ -73,7 +65,7 @@ impl Outcome {
             target: trial.cell.target.into(),
             seed: trial.seed,
             verdict: "none".into(),
-            wall_ms,
+            run: Some(format!("{RUNS}/{}", dir.id())),
             problem,
             ..Outcome::default()
         };
@@ -82,9 +74,6 @@ impl Outcome {
             return outcome;
         };
         outcome.verdict = report.verdict.to_string();
-        outcome.reasons = report.reasons;
-        outcome.faults = report.coverage.faults_witnessed;
-        outcome.operations = report.operations;
         let broken: Vec<_> =
             report.findings.into_iter().filter(|f| f.judgement == Judgement::Violation).collect();
         outcome.signature = broken.first().map(|f| f.signature.clone());
@@ -116,9 +105,27 @@ impl Outcome {
     #[must_use]
     pub fn is_unexpected(&self) -> bool {
         self.found() != self.bug.is_some()
-            || self.verdict == "none"
+            || self.problem.is_some()
             || self.wrong_cause().is_some()
             || self.miscounted().is_some()
+    }
+
+    /// What is unexpected about it, if anything is.
+    #[must_use]
+    pub fn surprise(&self) -> Option<String> {
+        let names = Vec::from_iter(self.anomalies.keys().map(String::as_str));
+        let what = match (&self.problem, self.wrong_cause()) {
+            _ if !self.is_unexpected() => return None,
+            (Some(problem), _) => format!("failed: {problem}"),
+            _ if self.miscounted().is_some() => "its ledger differs from the recount".to_owned(),
+            _ if self.bug.is_none() => {
+                format!("accused the correct cluster of {}", names.join(", "))
+            }
+            (None, Some(cause)) => format!("named another cause ({cause})"),
+            (None, None) => format!("did not find the bug ({})", self.verdict),
+        };
+        let kept = self.run.as_deref().map_or_else(String::new, |run| format!(" · kept as {run}"));
+        Some(format!("{}: {what}{kept}", self.key))
     }
 
     /// Where the report's ledger differs from the recount, if it does.
@@ -127,7 +134,7 @@ impl Outcome {
     }
 
     /// A cause that the report names and that is not true of the bug.
-    pub(super) fn wrong_cause(&self) -> Option<&String> {
+    fn wrong_cause(&self) -> Option<&String> {
         let bug = self.bug?;
         self.causes.iter().find(|named| !bug.causes().contains(&named.as_str()))
     }
