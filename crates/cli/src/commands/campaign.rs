@@ -180,7 +180,6 @@ fn start(args: &RunArgs, store: &Path, quiet: bool) -> Result<ExitCode> {
     let clusters = Clusters::of_this_machine().map_err(|e| usage(e.to_string()))?;
     let mut plan = parse_plan(&toml).map_err(|error| to_usage_error(vec![error]))?;
     plan.name = args.name.clone().filter(|name| !name.trim().is_empty()).unwrap_or(plan.name);
-    plan.deprecations().iter().for_each(|line| crate::deprecated::say(line));
     if let Some(cron) = &args.cron {
         let set = Timetables::of(&campaigns).set(
             &plan.name,

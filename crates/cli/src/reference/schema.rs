@@ -40,8 +40,7 @@ impl Named {
         let mut text = String::new();
         if let Some(fields) = schema["properties"].as_object() {
             let required = schema["required"].as_array().cloned().unwrap_or_default();
-            let fields = fields.iter().filter(|(_, field)| field["deprecated"] != true);
-            let rows = fields.map(|(name, field)| {
+            let rows = fields.iter().map(|(name, field)| {
                 let is_given = required.contains(&name.as_str().into()) && !may_be_null(field);
                 let kind = self.kind(field) + if is_given { "" } else { ", optional" };
                 let default = &field["default"];

@@ -42,20 +42,3 @@ fn only_former_names_of_options_get_a_note() {
     assert_eq!(plan["cluster"]["formation_limit_ms"], 7_000);
     assert_eq!(notes, ["note    --formation-limit is deprecated; use --formation-time-limit"]);
 }
-
-#[test]
-fn each_key_of_the_table_plan_gets_one_note() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("old.toml");
-    let toml = "name = 'old'\nseeds = [1, 2]\n[run]\nplan = { budgets = { gap_ms = 900 } }\n[matrix]\n\
-                client = [{ plan = { client = { acks = 'all' } } }, { plan = { budgets = { stuck_ms = 7 } } }]";
-    fs::write(&file, toml).unwrap();
-    let (file, store) = (file.to_str().unwrap(), folder.path().to_str().unwrap());
-    let (planned, notes) = said(&["campaign", "run", file, "--dry-run", "--store", store]);
-    assert_eq!(planned["runs"][1]["plan"]["budgets"], json!({"gap_ms": 900, "stuck_ms": 7}));
-    let expected = [
-        "note    plan.budgets is deprecated; use budget",
-        "note    plan.client.acks is deprecated; use acks",
-    ];
-    assert_eq!(notes, expected);
-}

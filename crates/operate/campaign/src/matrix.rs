@@ -6,7 +6,7 @@
 use crate::audit::{Audit, AuditPlan};
 use crate::nearest;
 use crate::shrink::{Shrink, ShrinkPlan};
-use perjury_run::{Author, Overrides, ResolveContext, RunPlan, Settings};
+use perjury_run::{Author, ResolveContext, RunPlan, Settings};
 use perjury_store::{BadId, Provenance, Retention, RunId, Store};
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
@@ -353,14 +353,6 @@ impl CampaignPlan {
             }
         }
         Ok(runs)
-    }
-
-    /// One line for each deprecated key in this plan, which names its successor.
-    #[must_use]
-    pub fn deprecations(&self) -> BTreeSet<String> {
-        let Matrix { cluster, faults, client, .. } = &self.matrix;
-        let tables = [cluster, faults, client].into_iter().flatten().chain([&self.run]);
-        tables.filter_map(|table| table.plan.as_ref()).flat_map(Overrides::deprecations).collect()
     }
 
     fn basics(&self) -> Vec<PlanError> {

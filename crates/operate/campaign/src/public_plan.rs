@@ -54,21 +54,12 @@ fn filter_settings(settings: &mut Table) {
         let takes_any_text =
             || read(any_text.clone()).is_ok() || read(vec![any_text.clone()].into()).is_ok();
         match value {
+            _ if key == "plan" => *value = LEFT_OUT.into(),
             Value::Table(properties) if PROPERTIES.contains(&name) => filter_properties(properties),
-            Value::Table(fields) if name == "plan" => filter_overrides(fields),
             _ if PUBLIC.split(' ').any(|public| public == name) => {}
             _ if value.is_table() || takes_any_text() => *value = LEFT_OUT.into(),
             _ => {}
         }
-    }
-}
-
-/// The deprecated key `plan` holds fields of a run's plan. Of those that it accepts, only properties are private.
-fn filter_overrides(fields: &mut Table) {
-    for (table, field) in [("client", "properties"), ("cluster", "settings"), ("topic", "configs")]
-    {
-        let properties = fields.get_mut(table).and_then(|table| table.get_mut(field));
-        properties.and_then(Value::as_table_mut).into_iter().for_each(filter_properties);
     }
 }
 

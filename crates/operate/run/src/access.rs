@@ -82,7 +82,7 @@ const TELLING: [&str; 22] = [
 /// Whether a setting only says how much, how long or which of a few words: its value is a number or plain words, so that it
 /// can name no path, no address and no class. Its name is plain, too: in a file of settings, a separator or an escape there
 /// would make another setting of it.
-pub(crate) fn is_tuning(key: &str, value: &str) -> bool {
+fn is_tuning(key: &str, value: &str) -> bool {
     let plain =
         |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_' | ',');
     let is_value = value.parse::<f64>().is_ok() || (!value.is_empty() && value.chars().all(plain));

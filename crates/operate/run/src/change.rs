@@ -85,7 +85,8 @@ mod tests {
 
     #[test]
     fn what_no_setting_reaches_stays() {
-        let old = plan("plan = { client.poll_ms = 7, topic.topic = 'orders' }");
+        let mut old = plan("poll_timeout = '7ms'");
+        old.worker.topic.topic = "orders".into();
         let new = old.changed(|settings| settings.burst = Some(2)).unwrap();
         assert_eq!((new.worker.burst, new.worker.client.poll_ms), (2, 7));
         assert_eq!(

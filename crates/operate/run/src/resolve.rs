@@ -3,7 +3,6 @@
 use crate::clusters::{Author, ResolveContext};
 use crate::defaults::{Timing, placement};
 use crate::drivers::{self, Capabilities, DRIVERS, Program};
-use crate::overrides::Overrides;
 use crate::plan::{ClusterPlan, RunPlan};
 use crate::scenarios::NamedRun;
 use crate::settings::{Network, Settings};
@@ -38,9 +37,7 @@ impl Settings {
         }
         let (mut plan, settings) = self.settled(name, seed, asked)?;
         // A scenario may have chosen other faults, and they say where nodes live.
-        if !settings.plan.as_ref().is_some_and(Overrides::has_placement) {
-            plan.cluster.placement = settings.placement(&plan.cluster, &plan.worker);
-        }
+        plan.cluster.placement = settings.placement(&plan.cluster, &plan.worker);
         plan.cluster.validate()?;
         settings.refuse_other_cluster(&plan.cluster)?;
         // A predefined run and a named cluster bring settings that the user has not typed.
@@ -81,9 +78,6 @@ impl Settings {
         }
         let mut settings = described.map_or_else(|| self.clone(), |described| described.with(self));
         settings.cluster = Some(driver.to_owned());
-        if let Some(overrides) = &settings.plan {
-            settings = settings.with(&overrides.as_settings(driver)?);
-        }
         let run = settings.named_plan.as_deref().map(|run| {
             let names = NamedRun::names();
             let known =
@@ -104,10 +98,6 @@ impl Settings {
         plan.name = format!("{named}-{}", plan.worker.workload.as_str());
         if let Some(name) = name {
             name.clone_into(&mut plan.name);
-        }
-        if let Some(overrides) = &settings.plan {
-            let is_decided = |setting: &str| run.is_some_and(|run| run.decides(setting));
-            overrides.apply(&mut plan, settings.schedule.is_none(), is_decided)?;
         }
         if let Some(run) = run {
             run.apply_to(&mut plan, name);
@@ -327,22 +317,11 @@ impl Settings {
         let min_insync = taken(&mut of_brokers, &[name], name, self.min_insync_replicas)?;
         let name = "unclean.leader.election.enable";
         let unclean = taken(&mut of_brokers, &[name], name, self.unclean_leader_election)?;
-        let overridden =
-            |field: &str| self.plan.as_ref().is_some_and(|all| all.sets_of_topic(field));
         let open = [
-            (Inherited::Partitions, self.partitions.is_some() || overridden("partitions")),
-            (
-                Inherited::ReplicationFactor,
-                self.replication_factor.is_some() || overridden("replication_factor"),
-            ),
-            (
-                Inherited::MinInsyncReplicas,
-                min_insync.is_some() || overridden("min_insync_replicas"),
-            ),
-            (
-                Inherited::UncleanLeaderElection,
-                unclean.is_some() || overridden("unclean_leader_election"),
-            ),
+            (Inherited::Partitions, self.partitions.is_some()),
+            (Inherited::ReplicationFactor, self.replication_factor.is_some()),
+            (Inherited::MinInsyncReplicas, min_insync.is_some()),
+            (Inherited::UncleanLeaderElection, unclean.is_some()),
         ];
         let open = open.into_iter().filter(|(_, is_set)| is_attached && !is_set);
         let mut topic = TopicSettings {

@@ -82,7 +82,7 @@ impl NamedRun {
     }
 
     /// Whether this run decides the setting of this name.
-    pub(crate) fn decides(&self, name: &str) -> bool {
+    fn decides(&self, name: &str) -> bool {
         let own = (self.settings)();
         let of_faults = own.schedule.is_some() && OF_FAULTS.contains(&name);
         of_faults || own.given().contains_key(name) && !FREE.contains(&name)

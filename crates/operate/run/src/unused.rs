@@ -125,7 +125,7 @@ fn of_cluster(cluster: &ClusterPlan) -> [Unused; 5] {
 
 fn of_raw_requests(worker: &WorkerPlan) -> impl Iterator<Item = Unused> {
     const DRAWN: &str = "acks burst disarm fault_duration first_offset idempotence isolation_level key_dist nemesis_interval partitions rate \
-                         record_size send_timeout shape target tiered_storage topic_set varied_records";
+                         record_size send_timeout shape target tiered_storage topic_set transaction_timeout varied_records";
     let applies = worker.workload.sends_raw_requests();
     DRAWN.split(' ').map(move |setting| {
         unused(

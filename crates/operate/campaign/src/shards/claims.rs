@@ -2,7 +2,7 @@
 
 use super::{Place, RunEntry};
 use crate::campaign::Campaign;
-use crate::matrix::{CampaignPlan, Seeds};
+use crate::matrix::Seeds;
 use perjury_store::{Provenance, RunDir, StoreError};
 use serde::Deserialize;
 use serde_json::Value;
@@ -19,7 +19,7 @@ pub(super) struct Seeding {
 }
 
 impl Seeding {
-    /// The seed of each run of a plan that has so many, in the order of [`CampaignPlan::expand`]. `None` if it cannot have that many.
+    /// The seed of each run of a plan that has so many, in the order of [`crate::CampaignPlan::expand`]. `None` if it cannot have that many.
     pub(super) fn of(toml: &str, runs: usize) -> Option<Vec<u64>> {
         let Seeding { seeds, repeats } = toml::from_str(toml).ok()?;
         let seeds = seeds.all();
@@ -66,18 +66,9 @@ impl Claims {
         let planned =
             shards.total_runs.and_then(|runs| Seeding::of(toml, runs)?.get(index).copied());
         let seed = planned.unwrap_or(self.entry.seed);
-        let has_seed = |own: &Option<u64>| *own == Some(seed) || overrides_seed(toml, *own);
-        (self.entry.seed != seed || !self.seeds.iter().all(has_seed))
+        (self.entry.seed != seed || self.seeds.iter().any(|own| *own != Some(seed)))
             .then(|| format!("the run does not have the seed of its position, which is {seed}"))
     }
-}
-
-/// Whether the deprecated key `plan.seed` gives runs this seed instead of their own.
-fn overrides_seed(toml: &str, seed: Option<u64>) -> bool {
-    let Ok(CampaignPlan { run, matrix, .. }) = toml::from_str(toml) else { return false };
-    let mut tables =
-        [matrix.cluster, matrix.faults, matrix.client].into_iter().flatten().chain([run]);
-    seed.is_some() && tables.any(|table| serde_json::json!(table.plan)["seed"].as_u64() == seed)
 }
 
 /// Events have times in nanoseconds, so no two runs have the same. The header is left out: it has the seed and the name.

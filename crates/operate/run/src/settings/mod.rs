@@ -9,12 +9,12 @@
 
 mod declaration;
 mod names;
+mod plan_table;
 mod properties;
 
 pub use declaration::Declared;
 pub use properties::BATCH_LIMIT;
 
-use crate::overrides::{Overrides, merge};
 use crate::plan::RunPlan;
 use crate::values::{Clients, Pair, Span, table};
 use declaration::{Rules, Stored, read, settings, stored};
@@ -450,10 +450,24 @@ settings! {
         .draws(&[Draw::of(&["1500ms"]).workloads(&[Queue]).of_library()])
         .shrinks(),
 
-    /// Deprecated: fields of a run's `plan.json`, which override the settings. None may name a program, a file or an address.
-    #[arg(skip)]
-    #[schemars(extend("deprecated" = true))]
-    plan: Overrides = Rules::NONE,
+    /// transaction.timeout.ms of the producers: how long a transaction may stay open [default: 15s].
+    #[arg(long, value_name = "DURATION", help_heading = CLIENTS)]
+    transaction_timeout: Span = stored!(worker.transaction_timeout_ms).check(|plan| {
+        let is_possible = (6_000..=900_000).contains(&plan.worker.transaction_timeout_ms);
+        require(is_possible, "--transaction-timeout must be between 6s (a request may take 5s) and 15m (the most that brokers allow)")
+    }),
+
+    /// How long a poll waits for its first record [default: 100ms].
+    #[arg(long, value_name = "DURATION", help_heading = CLIENTS)]
+    poll_timeout: Span = stored!(worker.client.poll_ms)
+        // A client that waits longer would not stop with its run.
+        .check(|plan| require(plan.worker.client.poll_ms <= 60_000, "--poll-timeout must be at most 1m")),
+
+    /// Maximum number of records that a poll returns [default: 500].
+    #[arg(long, value_name = "RECORDS", help_heading = CLIENTS)]
+    max_poll_records: usize = stored!(worker.client.poll_records_max).check(|plan| {
+        require((1..=1_000_000).contains(&plan.worker.client.poll_records_max), "--max-poll-records must be between 1 and 1000000")
+    }),
 }
 
 /// The validation of a setting of group members, which Perjury turns into this client property.
@@ -467,14 +481,22 @@ fn check_option_of_members(plan: &RunPlan, setting: &str, property: &str) -> Res
     )
 }
 
+/// Overrides a value. Tables are merged, at any depth.
+fn merge(base: &mut Value, over: Value) {
+    match (base, over) {
+        (Value::Object(base), Value::Object(over)) => {
+            for (key, value) in over {
+                merge(base.entry(key).or_insert(Value::Null), value);
+            }
+        }
+        (base, over) => *base = over,
+    }
+}
+
 impl Settings {
     /// The cluster that is meant: the one that is named, else the one whose containers or address are given, else the embedded one.
     pub(crate) fn cluster_meant(&self) -> &str {
-        self.plan
-            .as_ref()
-            .and_then(Overrides::driver)
-            .or(self.cluster.as_deref())
-            .unwrap_or_else(|| crate::drivers::implied_by(self))
+        self.cluster.as_deref().unwrap_or_else(|| crate::drivers::implied_by(self))
     }
 
     /// These settings, overridden by those that `over` sets. Tables are merged.

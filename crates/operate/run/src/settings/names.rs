@@ -1,6 +1,6 @@
 //! Reads settings from a table whose keys may be any of their names on the command line: `faults` for `nemesis`, or `time-limit`.
 
-use super::Settings;
+use super::{Settings, plan_table};
 use clap::{Args as _, Command};
 use perjury_worker::options::WorkloadOptions;
 use serde::de::value::MapAccessDeserializer;
@@ -30,6 +30,9 @@ struct Field(&'static str);
 impl<'de> Deserialize<'de> for Field {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Field, D::Error> {
         let key = String::deserialize(from)?;
+        if key == plan_table::KEY {
+            return Ok(Field(plan_table::KEY));
+        }
         let field = FIELD_BY_NAME.get(&key.replace('-', "_"));
         field.map(|field| Field(field)).ok_or_else(|| D::Error::unknown_field(&key, &FIELDS))
     }
@@ -41,6 +44,7 @@ struct Table<A> {
     entries: A,
     seen: BTreeSet<&'static str>,
     options: WorkloadOptions,
+    of_plan_table: Option<Settings>,
 }
 
 impl<'de, A: MapAccess<'de>> MapAccess<'de> for Table<A> {
@@ -56,7 +60,10 @@ impl<'de, A: MapAccess<'de>> MapAccess<'de> for Table<A> {
                     "the setting {field} is given twice, under two of its names"
                 )));
             }
-            if !self.options.read(field, &mut self.entries)? {
+            if field == plan_table::KEY {
+                let settings = plan_table::read(&self.entries.next_value()?);
+                self.of_plan_table = Some(settings.map_err(A::Error::custom)?);
+            } else if !self.options.read(field, &mut self.entries)? {
                 return seed.deserialize(field.into_deserializer()).map(Some);
             }
         }
@@ -78,10 +85,11 @@ impl<'de> Visitor<'de> for TableOfSettings {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, entries: A) -> Result<Settings, A::Error> {
-        let mut table =
-            Table { entries, seen: BTreeSet::new(), options: WorkloadOptions::default() };
+        let (seen, options) = (BTreeSet::new(), WorkloadOptions::default());
+        let mut table = Table { entries, seen, options, of_plan_table: None };
         let settings = Settings::deserialize(MapAccessDeserializer::new(&mut table))?;
-        Ok(Settings { options: table.options, ..settings })
+        let settings = Settings { options: table.options, ..settings };
+        Ok(table.of_plan_table.map(|over| settings.with(&over)).unwrap_or(settings))
     }
 }
 

@@ -183,9 +183,6 @@ async fn submit(state: &AppState, text: PlanText) -> Result<Campaign, ApiError> 
     let resolver = state.clone();
     let campaign = on_campaigns(state, move |campaigns| {
         let (plan, runs) = resolve(&resolver, &text).map_err(refused)?;
-        for line in plan.deprecations() {
-            tracing::warn!(campaign = plan.name, "{line}");
-        }
         let submission = Submission::new(plan, text.toml, runs, Provenance::default());
         Ok(campaigns.submit(&submission.with_replays(&resolver.index)?, Utc::now())?)
     });
