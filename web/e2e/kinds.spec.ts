@@ -152,7 +152,7 @@ test("what one cause explains is folded under its finding", async ({ page }) => 
 });
 
 test("a cause that is not proved says what would prove it", async ({ page }) => {
-  const { cause: _, ...unproved } = { ...FINDING, missing: ["Brokers log it at level DEBUG."] };
+  const { cause: _, diagram: _drawn, ...unproved } = { ...FINDING, missing: ["Brokers log it at level DEBUG."] };
   await open(page, "complete", [], { report: { ...REPORT, findings: [unproved] } });
   await expect(page.locator(".hero")).toContainText("lost-write is not proved. Brokers log it at level DEBUG.");
 });

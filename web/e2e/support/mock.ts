@@ -407,6 +407,16 @@ export const FINDING: Finding = {
     { step: "elected", time: 8e8, node: 3, label: "leader", text: "Node 3 was elected without it.", line: "at 800 ms" },
   ],
   nodes: [{ node: 3, spans: [{ from: 8e8, to: 1e9, down: false, epoch: 4 }] }],
+  diagram: {
+    lanes: [
+      { name: "broker 3", client: false, periods: [{ from: 3, to: 4, state: "active", label: "leader, epoch 4" }] },
+      { name: "broker 2", client: false },
+    ],
+    events: [
+      { lane: 1, time: 5e8, label: "acknowledged", mark: "plain" },
+      { lane: 0, time: 8e8, label: "leader", mark: "plain" },
+    ],
+  },
 };
 
 export const UPSTREAM = "https://issues.apache.org/jira/browse/KAFKA-17754";

@@ -3,7 +3,7 @@
 import { Prose, Scroll } from "./basics";
 import type { FaultReport, Outcomes, Report, Timeline } from "../api/types";
 import { windowOf, within } from "../lib/charts/layout";
-import { clock, integer, millis, nanos, percent, plural } from "../lib/format";
+import { clock, integer, millis, nanos, plural } from "../lib/format";
 import { open, place, reveal } from "../lib/state";
 import { brokers } from "../lib/words";
 import { useRun } from "./run-context";
@@ -35,13 +35,12 @@ export function Figure({
 }
 
 export function Figures({ report }: { report: Report }) {
-  const { counts, availability, ledger } = report;
+  const { counts, availability } = report;
   const { sends, polls, txns } = counts;
   const outcomes = (of: Outcomes) => `ok; ${integer(of.fail)} failed, ${integer(of.info)} timed out`;
   return (
     <>
       <dl class="figures">
-        {ledger === undefined && <Reads report={report} />}
         <Figure label="Sends" value={integer(sends.ok)} note={outcomes(sends)} />
         <Figure
           label="Polls"
@@ -56,30 +55,6 @@ export function Figures({ report }: { report: Report }) {
         <Figure label="Longest gap" value={millis(availability.longest_gap_ms)} note="without an acknowledged send" />
       </dl>
       {availability.faults.length > 0 && <Faults faults={availability.faults} />}
-      {ledger === undefined && counts.keys.length > 0 && <Keys counts={counts} />}
-    </>
-  );
-}
-
-/** What an older report, which has no ledger, knows of records. */
-function Reads({ report: { counts, confidence } }: { report: Report }) {
-  const lost = confidence?.lost ?? 0;
-  if (counts.acknowledged === 0) return null;
-  return (
-    <>
-      <Figure label="Acknowledged" value={integer(counts.acknowledged)} note="records" />
-      <Figure
-        label="Read at least once"
-        value={integer(counts.acknowledged_read)}
-        note={percent(counts.acknowledged_read, counts.acknowledged)}
-      />
-      <Figure
-        label="Lost unread"
-        value={integer(lost)}
-        note="loss after a read is not counted; `perjury check --save` adds the ledger"
-        alarm={lost > 0}
-      />
-      <Figure label="Unseen" value={integer(counts.unseen)} note="not read by the end" />
     </>
   );
 }
@@ -173,66 +148,4 @@ function Bar({ ms, of }: { ms: number | undefined; of: number }) {
       </svg>
     </span>
   );
-}
-
-function Keys({ counts: { keys, keys_total: total } }: { counts: Report["counts"] }) {
-  return (
-    <>
-      <Scroll>
-        <table class="keys">
-          <thead>
-            <tr>
-              <th scope="col">Topic-partition</th>
-              <th scope="col" class="number">
-                Acknowledged
-              </th>
-              <th scope="col" class="number">
-                Read at least once
-              </th>
-              <th scope="col" class="number">
-                Lost unread
-              </th>
-              <th scope="col" class="number">
-                Unseen
-              </th>
-              <th scope="col" class="number">
-                Highest offset
-              </th>
-              <th scope="col">
-                <span class="visually-hidden">Operations</span>
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {keys.map((k) => (
-              <tr key={k.key} class={k.lost > 0 ? "alarm" : ""}>
-                <th scope="row">{k.key}</th>
-                <td class="number">{integer(k.acknowledged)}</td>
-                <td class="number">{integer(k.read)}</td>
-                <td class="number">{k.lost === 0 ? "0" : <strong class="lost">✕ {integer(k.lost)}</strong>}</td>
-                <td class="number">{integer(k.unseen)}</td>
-                <td class="number">{k.highest_offset === undefined ? "–" : integer(k.highest_offset)}</td>
-                <td>
-                  <a href={`#q=${encodeURIComponent(`key:${k.key}`)}`} onClick={(e) => show(e, k.key)}>
-                    operations
-                  </a>
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
-      {total > keys.length && (
-        <p class="quiet">
-          {integer(keys.length)} of {integer(total)} topic-partitions are listed, the worst first.
-        </p>
-      )}
-    </>
-  );
-}
-
-function show(e: MouseEvent, key: string): void {
-  e.preventDefault();
-  open({ search: `key:${key}` });
-  reveal("operations");
 }

@@ -2,7 +2,6 @@
 
 import type { Finding } from "../api/types";
 import { clock } from "../lib/format";
-import { diagramOf } from "../lib/proof/chain";
 import { labelOf, layout, LINE, type PlacedEvent, type Point, type Words } from "../lib/proof/space-time";
 import type { Segment } from "../lib/report";
 import { save, svgFile } from "../lib/save";
@@ -31,7 +30,7 @@ export function SpaceTime({ finding, segments, links = true }: Props) {
           {finding.judgement === "unspecified" && " This run’s contract does not cover it."}
         </figcaption>
       )}
-      <Picture finding={finding} />
+      {finding.diagram && <Picture diagram={finding.diagram} why={finding.why} />}
       <details class="data-table" open={printing.value}>
         <summary>
           Step by step{finding.chain.some((link) => link.node !== undefined) && ", with the brokers’ log lines"}
@@ -82,10 +81,9 @@ function savePicture(button: HTMLElement, name: string) {
 
 const path = ([from, to]: [Point, Point]) => `M${from.x} ${from.y}L${to.x} ${to.y}`;
 
-function Picture({ finding }: { finding: Finding }) {
+function Picture({ diagram, why }: { diagram: NonNullable<Finding["diagram"]>; why: string }) {
   const [box, room] = useWidth<HTMLDivElement>();
   const width = printing.value ? PAPER : room;
-  const diagram = diagramOf(finding);
   const scene = layout(diagram, width);
   const told = diagram.events.map((event) => `${diagram.lanes[event.lane]?.name}: ${labelOf(event)}.`);
   return (
@@ -97,7 +95,7 @@ function Picture({ finding }: { finding: Finding }) {
           height={scene.height}
           viewBox={`0 0 ${width} ${scene.height}`}
           role="img"
-          aria-label={[finding.why, ...told].join(" ")}
+          aria-label={[why, ...told].join(" ")}
         >
           {scene.guides.map((ends, i) => (
             <path key={i} class="proof-grid" d={path(ends)} />

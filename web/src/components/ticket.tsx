@@ -67,7 +67,6 @@ function keep(tracker: TrackerName, project: string): void {
 function Preview(subject: Subject) {
   const { run, anomaly, signature } = subject;
   const known = useKnown(run);
-  // A report of release 0.1.0 names no findings; the store derives them from its violations.
   const finding = known.data?.findings.find((one) => signature === undefined || one.signature === signature);
   const filed = finding?.status === "open" ? null : finding?.ticket;
   const ticket = useFetch(run, () => ticketOf(subject, "github"));

@@ -38,7 +38,7 @@ it("says of an invalid run what was broken, by what, how much, and what proves i
     headline:
       "INVALID · 3 records lost · acks=all, RF 3 · violates durability of acknowledged writes · also 2 duplicates",
     anomalies: { "lost-write": { ...anomaly, examples: [example] } },
-    confidence: { acknowledged: 500, leader_kills: 2, lost: 3, faults: 4, faults_that_lost: 1, statement: "" },
+    ledger: { acknowledged: 500, lost: 3, partitions: [] } as unknown as NonNullable<Report["ledger"]>,
   });
   expect(told(invalid)).toEqual([
     "Promise: broken: durability of acknowledged writes (acks=all, RF 3)",
@@ -52,26 +52,16 @@ it("takes fault and extent from what the headline speaks of", () => {
   const examples = [{ sentence: "", ops: [7, 9], fault: 1 }];
   const anomaly = { count: 20, violations: 9, judgement: "violation", rule: "", title: "", analysis: "" } as const;
   const finding = { signature: "s", anomaly: "G1a", judgement: "violation", count: 9, cause: "s", why: "" } as const;
-  const of = (chain: ChainLink[], faults = report({}).availability.faults) => {
+  const of = (chain: ChainLink[], more: { fault?: string } = {}) => {
     const anomalies = { G1a: { ...anomaly, examples } };
-    return factsOf(
-      report({
-        verdict: "invalid",
-        headline: "",
-        anomalies,
-        availability: { faults, leader_changes: 0 },
-        findings: [{ ...finding, chain }],
-      }),
-    );
+    return factsOf(report({ verdict: "invalid", headline: "", anomalies, findings: [{ ...finding, chain, ...more }] }));
   };
   const sent: ChainLink = { step: "acknowledged", node: 1, process: 7, label: "", text: "" };
   const kill = (node: number): ChainLink => ({ step: "fault", node, op: node, label: "kill", text: "" });
-  expect(of([kill(3), sent, kill(1)])[1]?.value).toBe("kill on broker 1");
+  expect(of([kill(3), sent, kill(1)], { fault: "broker 1 was killed" })[1]?.value).toBe("broker 1 was killed");
   expect(of([sent]).map((fact) => fact.value)).toEqual(expect.arrayContaining(["kill on broker 2", "9 cases of G1a"]));
   const retried = [{ ...sent, op: 7 }, { ...sent, op: 7 }, sent, kill(1)];
   expect(of(retried)[3]?.value).toBe("1 operation, 1 broker event");
-  const all = [{ fault: 0, f: "kill", nodes: [1, 2, 3], witnessed: true, start: 0, end: 9 }];
-  expect(of([sent, { ...kill(1), time: 4 }], all)[1]?.value).toBe("kill on brokers 1, 2, 3");
 });
 
 it("blames no fault for damage that came before all of them", () => {
@@ -88,7 +78,7 @@ it("blames no fault for damage that came before all of them", () => {
 
 it("says of a valid run how much it proves, and of an unknown one that it proves nothing", () => {
   const headline =
-    "VALID · 500 acknowledged records, every one of them read · 3 of 4 witnessed, 2 leader kills · acks=all";
+    "VALID · 500 acknowledged records, every one of them read · 3 of 4 faults seen to take effect · acks=all";
   const confidence = { acknowledged: 500, leader_kills: 2, lost: 0, faults: 4, faults_that_lost: 0, statement: "" };
   const valid = report({
     verdict: "valid",
@@ -105,7 +95,6 @@ it("says of a valid run how much it proves, and of an unknown one that it proves
     Report["ledger"]
   >;
   expect(told({ ...valid, ledger }).slice(2)).toEqual(["Extent: 90 of 500 records lost (on a-0)"]);
-  expect(told({ ...valid, confidence })).toHaveLength(3);
   const unknown = report({ verdict: "unknown", reasons: ["torn-history"], headline: "UNKNOWN · the end is missing" });
   expect(told(unknown)[0]).toBe("Promise: not decided ()");
   expect(told(unknown)[3]).toBe("Proof: none (too little was observed)");

@@ -35,8 +35,8 @@ function clauses(report: Report): { violated: string | undefined; also: string; 
   const [, ...rest] = headlineParts(report.headline);
   const violated = rest.find((c) => c.startsWith("violates "));
   const also = rest.find((c) => c.startsWith("also"));
-  // The number of witnessed faults is shown next to the fault. Older reports say "witnessed".
-  const isOfFaults = (clause: string): boolean => /^\d[\d,]* of .*(witnessed|took effect|take effect)/.test(clause);
+  // The number of witnessed faults is shown next to the fault.
+  const isOfFaults = (clause: string): boolean => /^\d[\d,]* of .*(took|take) effect/.test(clause);
   const terms = rest.filter((c) => c !== violated && c !== also && !isOfFaults(c) && !isOfLedger(c));
   return { violated: violated?.replace("violates ", ""), also: also ?? "", terms: terms.join(" · ") };
 }
@@ -53,27 +53,12 @@ function struck(report: Report): string | undefined {
   const worst = report.verdict === "invalid" ? currentCase(report, null) : null;
   if (worst === null) return undefined;
   const { faults } = report.availability;
-  const told = (f: string, hit: number[]) => (hit.length === 0 ? f : `${f} on ${brokers(hit)}`);
-  const { fault, chain = [], diagram } = provedFirst(report) ?? {};
-  // The chain is about one case, and these words hold for all. An older report lacks them.
+  const { fault, diagram } = provedFirst(report) ?? {};
   if (fault !== undefined) return fault;
-  const promised = chain.find((link) => link.process !== undefined && link.node !== undefined)?.node;
-  const links = chain.filter((link) => link.step === "fault");
-  const own = links.find((link) => link.node === promised) ?? links[0];
-  if (own === undefined) {
-    const damaged = diagram?.events.find((event) => event.mark === "damage")?.time ?? NaN;
-    if (faults.length > 0 && faults.every((f) => damaged < (f.start ?? NaN))) return "none needed";
-    const near = faults.find((f) => f.fault === worst.example.fault);
-    return near && told(near.f, near.nodes);
-  }
-  // A proof shows only the brokers that it needs, and the fault may have hit more.
-  const { node = NaN, time = NaN } = own;
-  const whole = faults.find((f) => f.nodes.includes(node) && (f.start ?? NaN) <= time && time <= (f.end ?? NaN));
-  if (whole !== undefined) return told(whole.f, whole.nodes);
-  return told(
-    own.label,
-    links.flatMap((link) => (link.op === own.op && link.label === own.label ? (link.node ?? []) : [])),
-  );
+  const damaged = diagram?.events.find((event) => event.mark === "damage")?.time ?? NaN;
+  if (faults.length > 0 && faults.every((f) => damaged < (f.start ?? NaN))) return "none needed";
+  const near = faults.find((f) => f.fault === worst.example.fault);
+  return near && (near.nodes.length === 0 ? near.f : `${near.f} on ${brokers(near.nodes)}`);
 }
 
 function fault(report: Report): Fact {
@@ -107,10 +92,9 @@ const HARMS = [
 ] as const;
 
 function extent(report: Report): Fact {
-  const { counts, confidence, coverage, ledger } = report;
+  const { coverage, ledger } = report;
   const worst = currentCase(report, null)?.anomaly;
-  // An older report has no ledger.
-  const { lost, acknowledged } = ledger ?? { lost: confidence?.lost ?? 0, acknowledged: counts.acknowledged };
+  const { lost, acknowledged } = ledger ?? { lost: 0, acknowledged: 0 };
   const note = (keys: { key: string }[] = []) => [where(keys), clauses(report).also].filter(Boolean).join(" · ");
   const harm = worst?.examples[0]?.["harm"] as Record<string, number | undefined> | undefined;
   if (lost > 0) {
@@ -163,7 +147,7 @@ function proof(report: Report): Fact | null {
     };
   }
   if (report.verdict === "unknown") return { name, value: "none", note: "too little was observed" };
-  // An older report words a bound only where it has one. Next to lost records, there is nothing to bound.
-  const applies = report.ledger === undefined ? confidence?.per_write !== undefined : report.ledger.lost === 0;
+  // Next to lost records, there is nothing to bound.
+  const applies = (report.ledger?.lost ?? confidence?.lost) === 0;
   return confidence && applies ? { name: "Confidence", value: "", note: stopped(confidence.statement) } : null;
 }

@@ -64,7 +64,7 @@ export function damage(report: Pick<Report, "ledger" | "findings" | "anomalies">
   return joined;
 }
 
-/** Whether a case of this anomaly at this offset is damage. Reports of earlier releases cannot tell, so there every case is. */
+/** Whether a case of this anomaly at this offset is damage. Without a ledger, every case is. */
 export function isDamage(
   report: Pick<Report, "ledger" | "findings" | "anomalies">,
   anomaly: string,
@@ -75,7 +75,7 @@ export function isDamage(
   return damage(report).some((range) => range.key === key && range.first <= offset && offset <= range.last);
 }
 
-/** The command that repeats the run, as the run itself recorded it; older runs did not. */
+/** The command that repeats the run, if the run has recorded one. */
 export function rerun(header: { [key: string]: Json } | null): string | null {
   const plan = header?.["plan"];
   const command = plan && typeof plan === "object" && !Array.isArray(plan) ? plan["command"] : null;

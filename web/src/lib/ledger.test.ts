@@ -80,7 +80,7 @@ it("tells each anomaly once, and no observation among them", () => {
   expect(steps(report).map((s) => s.name)).not.toContain("d");
 });
 
-it("takes places from all cases, and from the examples only in an older report", () => {
+it("takes places from all cases", () => {
   const placed = anomaly({
     places: [
       { key: "a-0", count: 100, offsets: { ranges: [[5, 104]], more: 0 } },
@@ -91,5 +91,4 @@ it("takes places from all cases, and from the examples only in an older report",
   const of = (x: Anomaly) => spotsOf({ anomalies: { x } } as unknown as Report);
   expect(of(placed).spots.map((s) => `${s.key} ${s.from} ${s.to}`)).toEqual(["a-0 5 104", "a-1 1 2"]);
   expect([...of(placed).cut]).toEqual(["a-1"]);
-  expect(of(anomaly()).spots).toEqual([{ key: "a-0", from: 5, to: 5, name: "x" }]);
 });

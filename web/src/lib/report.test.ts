@@ -25,25 +25,6 @@ it("lists anomalies in the report's order, so that page and headline name the sa
   expect(names(["duplicate", "lost-write"])).toEqual(["duplicate", "lost-write"]);
 });
 
-it("puts violations first, and the greater count before the smaller, where a report gives no order", () => {
-  const all = report({
-    unseen: anomaly("unspecified", 9),
-    "availability-gap": anomaly("allowed", 50),
-    duplicate: anomaly("violation", 3),
-    "lost-write": anomaly("violation", 1),
-    "poll-skip": anomaly("violation", 40),
-    "int-poll-skip": anomaly("violation", 50),
-  });
-  expect(ranked(all).map((a) => a.name)).toEqual([
-    "int-poll-skip",
-    "poll-skip",
-    "duplicate",
-    "lost-write",
-    "unseen",
-    "availability-gap",
-  ]);
-});
-
 it("keeps the fields of one kind of anomaly apart", () => {
   const given = example({ key: "orders-2", offset: 0, value: 17, fault: 0, highest_read: 9, none: null });
   expect(fieldsOf(given)).toEqual([["highest_read", 9]]);

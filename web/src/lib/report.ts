@@ -9,12 +9,12 @@ export type Found = Anomaly & { name: string };
 
 const SEVERITY: Record<Judgement, number> = { violation: 0, unspecified: 1, allowed: 2 };
 
-/** Anomalies and observations, the worst first, in the report's own order; an older report gives none. */
+/** Anomalies and observations, the worst first, in the report's own order. */
 function everything(report: Report): Found[] {
   const place = (a: Found) => (report.worst_first ?? []).indexOf(a.name);
   return Object.entries(report.anomalies)
     .map(([name, anomaly]) => ({ name, ...anomaly }))
-    .sort((a, b) => SEVERITY[a.judgement] - SEVERITY[b.judgement] || place(a) - place(b) || b.count - a.count);
+    .sort((a, b) => SEVERITY[a.judgement] - SEVERITY[b.judgement] || place(a) - place(b));
 }
 
 /** What a contract prohibits is an anomaly, however harmless it is. */

@@ -1,7 +1,7 @@
 // Where the log of a run is damaged: by its ledger, and by all cases of its anomalies.
 
-import type { OffsetRanges, Report } from "../api/types";
-import { type Found, ranked } from "./report";
+import type { Report } from "../api/types";
+import { ranked } from "./report";
 
 /** A range of offsets, and what is wrong there. */
 export interface Spot {
@@ -9,20 +9,6 @@ export interface Spot {
   from: number;
   to: number;
   name: string;
-}
-
-interface Damage {
-  key: string;
-  offsets: OffsetRanges;
-  name: string;
-}
-
-/** An older report says only where its examples are. */
-function damageOf({ name, places, examples }: Found): Damage[] {
-  if (places !== undefined) return places.map(({ key, offsets }) => ({ key, offsets, name }));
-  return examples.flatMap(({ key, offset }) =>
-    key === undefined || offset === undefined ? [] : { key, offsets: { ranges: [[offset, offset]], more: 0 }, name },
-  );
 }
 
 /** The spots by topic-partition and offset, and the topic-partitions that have more than the report lists. */
@@ -34,7 +20,7 @@ export function spotsOf(report: Report): { spots: Spot[]; cut: Set<string> } {
     ]),
     ...ranked(report)
       .filter((a) => a.judgement !== "allowed")
-      .flatMap(damageOf),
+      .flatMap(({ name, places = [] }) => places.map(({ key, offsets }) => ({ key, offsets, name }))),
   ];
   const spots = all.flatMap(({ key, offsets, name }) => offsets.ranges.map(([from, to]) => ({ key, from, to, name })));
   return {

@@ -176,7 +176,7 @@ impl Replay {
     fn sought(&self) -> Result<Option<Sought>> {
         let read = |name| file_of(self, name).ok();
         let Some(report) =
-            read("report.json").and_then(|text| serde_json::from_slice::<Report>(&text).ok())
+            read("report.json").and_then(|text| perjury_report::read_stored::<Report>(&text).ok())
         else {
             return self
                 .anomaly

@@ -16,8 +16,10 @@ pub mod recorded_driver;
 pub mod report;
 pub mod tested;
 pub mod transaction_version;
+mod upgrade;
 pub mod watched;
 pub mod words;
 
 pub use deprecated::FormerGlossaryFields;
 pub use report::{Judgement, ReasonDetail, Report, Verdict};
+pub use upgrade::read_stored;

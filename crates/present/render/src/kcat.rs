@@ -41,19 +41,10 @@ fn damaged(report: &Report) -> BTreeMap<&str, Vec<[i64; 2]>> {
         let (lost, copies) = (&partition.offsets.lost, &partition.offsets.duplicated);
         all.entry(&partition.key).or_default().extend(lost.ranges.iter().chain(&copies.ranges));
     }
-    let leads = |name: &str| match report.findings.as_slice() {
-        [] => report.worst().is_some_and(|(worst, _)| worst == name),
-        findings => findings.iter().any(|finding| finding.anomaly == name),
-    };
+    let leads = |name: &str| report.findings.iter().any(|finding| finding.anomaly == name);
     for (_, anomaly) in report.violations().filter(|(name, _)| leads(name)) {
         for place in &anomaly.places {
             all.entry(&place.key).or_default().extend(&place.offsets.ranges);
-        }
-        // Reports of earlier releases have only examples.
-        for example in anomaly.listed_examples().iter().filter(|_| anomaly.places.is_empty()) {
-            if let Some((key, offset)) = example.key.as_deref().zip(example.offset) {
-                all.entry(key).or_default().push([offset, offset]);
-            }
         }
     }
     all

@@ -1,14 +1,14 @@
 //! A finding as a sequence diagram in Mermaid, which GitHub, GitLab and Gitea draw in tickets.
 
-use perjury_report::finding::diagram::{Diagram, Event, Excerpt, Lane, Mark, Period, State};
-use perjury_report::finding::{Finding, Link, Step};
+use perjury_report::finding::Finding;
+use perjury_report::finding::diagram::{Diagram, Event, Excerpt, Mark, Period, State};
 use perjury_report::words;
 use std::borrow::Cow;
 
 /// The lines of the diagram: a participant for each lane, a message or a note for each event, and a note for each log.
 pub(crate) fn sequence(finding: &Finding) -> Vec<String> {
     let stored = finding.diagram.as_deref().map(Cow::Borrowed);
-    let diagram = stored.unwrap_or_else(|| Cow::Owned(of_chain(&finding.chain)));
+    let diagram = stored.unwrap_or_else(|| Cow::Owned(Diagram::of_chain(&finding.chain)));
     let mut lines = vec!["sequenceDiagram".to_owned()];
     let lanes = diagram.lanes.iter().enumerate();
     lines.extend(lanes.map(|(n, lane)| format!("  participant L{n} as {}", label(&lane.name))));
@@ -64,30 +64,6 @@ fn note(first: usize, last: usize, text: &str) -> String {
 fn excerpt(log: &Excerpt) -> String {
     let cells = log.cells.iter().map(|cell| format!("{} ({})", cell.offsets(), cell.label));
     format!("{}: {}", log.key, Vec::from_iter(cells).join(", "))
-}
-
-/// The diagram of a finding that has none, as in the reports of earlier releases.
-fn of_chain(chain: &[Link]) -> Diagram {
-    let mut diagram = Diagram::default();
-    for link in chain {
-        let mut lane = |name: String, client: bool| {
-            diagram.lanes.iter().position(|lane| lane.name == name).unwrap_or_else(|| {
-                diagram.lanes.push(Lane { name, client, periods: Vec::new() });
-                diagram.lanes.len() - 1
-            })
-        };
-        let client = link.process.map(|n| lane(format!("client {n}"), true));
-        let broker = link.node.map(|n| lane(format!("broker {n}"), false));
-        diagram.events.extend(client.or(broker).map(|lane| Event {
-            lane,
-            from: client.and(broker),
-            time: link.time,
-            label: link.label.clone(),
-            mark: if link.step == Step::Fault { Mark::Fault } else { Mark::Plain },
-            ..Event::default()
-        }));
-    }
-    diagram
 }
 
 /// Text that ends neither a statement nor the diagram.

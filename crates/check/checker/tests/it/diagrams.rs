@@ -199,7 +199,7 @@ fn every_diagram_of_the_corpus_is_whole_and_says_what_went_wrong() {
 }
 
 #[test]
-fn a_ticket_draws_the_same_diagram_and_that_of_an_older_report_its_chain() {
+fn a_ticket_draws_the_same_diagram_and_without_one_the_chain() {
     let mut report = ended(&["ok", "ok"], &[1]);
     let ticket =
         |report: &Report| render::Export::unfiltered(report, &Default::default()).markdown();

@@ -1,5 +1,6 @@
 //! The picture of a finding, as data: lanes, the events on them in order, and excerpts of logs. Pages and tickets only draw it.
 
+use super::{Link, Step};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,33 @@ pub struct Diagram {
     /// The offsets that the case is about.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub logs: Vec<Excerpt>,
+}
+
+impl Diagram {
+    /// The events of a chain, on a lane for each client and broker.
+    #[must_use]
+    pub fn of_chain(chain: &[Link]) -> Diagram {
+        let mut diagram = Diagram::default();
+        for link in chain {
+            let mut lane = |name: String, client: bool| {
+                diagram.lanes.iter().position(|lane| lane.name == name).unwrap_or_else(|| {
+                    diagram.lanes.push(Lane { name, client, periods: Vec::new() });
+                    diagram.lanes.len() - 1
+                })
+            };
+            let client = link.process.map(|n| lane(format!("client {n}"), true));
+            let broker = link.node.map(|n| lane(format!("broker {n}"), false));
+            diagram.events.extend(client.or(broker).map(|lane| Event {
+                lane,
+                from: client.and(broker),
+                time: link.time,
+                label: link.label.clone(),
+                mark: if link.step == Step::Fault { Mark::Fault } else { Mark::Plain },
+                ..Event::default()
+            }));
+        }
+        diagram
+    }
 }
 
 /// A client, a broker, a coordinator or a topic-partition.
