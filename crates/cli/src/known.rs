@@ -117,7 +117,7 @@ impl Known {
 
     /// Whether the list has this finding.
     pub(crate) fn has(&self, subject: &Subject, signature: &str) -> bool {
-        let names = [&subject.name, &subject.former_name(), &subject.driver]
+        let names = [&*subject.name, subject.without_client(), &*subject.driver]
             .map(|name| cluster_word(name).to_lowercase());
         // Files that are checked without a name may be any of those in the list.
         let is_meant = |listed: &String| {

@@ -112,6 +112,8 @@ enum Command {
     /// Delete old runs. Runs with violations are deleted only with --max-size.
     Prune(commands::store::Prune),
     /// Rebuild the index of a store from its run directories.
+    ///
+    /// It also migrates campaigns and decisions that were copied in from the store of an earlier release.
     Reindex(commands::store::Reindex),
     /// Create, list and revoke access tokens for the server.
     Token(commands::token::Args),

@@ -9,9 +9,14 @@ use std::path::{Path, PathBuf};
 /// The store for something that writes into it; its folder is made if need be.
 ///
 /// # Errors
-/// When the folder can neither be used nor made.
+/// When the folder can neither be used nor made, or the store cannot be migrated.
 pub(crate) fn made(path: &Path) -> Result<Store> {
-    opened(path).inspect(Store::make_private)
+    opened(path).and_then(migrated).inspect(Store::make_private)
+}
+
+fn migrated(store: Store) -> Result<Store> {
+    perjury_campaign::migrate(&store).map_err(|e| usage(e.to_string()))?;
+    Ok(store)
 }
 
 fn opened(path: &Path) -> Result<Store> {
@@ -22,8 +27,14 @@ fn opened(path: &Path) -> Result<Store> {
 /// Opens an existing store for reading. A missing folder is an error, and none is created.
 ///
 /// # Errors
-/// When there is no such folder, or it cannot be used.
+/// When there is no such folder, or it cannot be used or migrated.
 pub(crate) fn there(path: &Path) -> Result<Store> {
+    let store = of_runs(path)?;
+    if store.has_bookkeeping() { migrated(store) } else { Ok(store) }
+}
+
+/// As [`there`], to read only its run directories. That needs no migration, so it works in any store that can be read.
+pub(crate) fn of_runs(path: &Path) -> Result<Store> {
     if path.is_dir() {
         return opened(path);
     }

@@ -181,6 +181,7 @@ pub(super) fn execute(request: Request<'_>, quiet: bool) -> Result<Campaign> {
 fn launch(request: Request<'_>, args: &LaunchArgs, quiet: bool) -> Result<Ended> {
     let Request { name, seed, settings, audit, store } = request;
     let plan = CampaignPlan {
+        format: perjury_store::FormatVersion,
         name: name.to_owned(),
         summary: None,
         build: None,

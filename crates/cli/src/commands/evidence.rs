@@ -62,7 +62,7 @@ impl EvidenceArgs {
     /// What is to be proved, and how.
     pub(super) fn read(&self) -> Result<(Source, EvidenceOptions, Option<SecretKey>)> {
         let source = match self.stored()? {
-            Some((root, id)) => Source::run(&stores::there(&root)?, &id),
+            Some((root, id)) => Source::run(&stores::of_runs(&root)?, &id),
             None => Source::history(Path::new(&self.run)),
         };
         let source = source.map_err(mended)?;
@@ -99,7 +99,7 @@ impl EvidenceArgs {
     /// The directory of the run, also if its history was named.
     pub(super) fn run_dir(&self) -> Result<Option<RunDir>> {
         Ok(match self.stored()? {
-            Some((root, id)) => Some(stores::there(&root)?.run_dir(&id)?),
+            Some((root, id)) => Some(stores::of_runs(&root)?.run_dir(&id)?),
             None => stores::run_with(Path::new(&self.run)),
         })
     }

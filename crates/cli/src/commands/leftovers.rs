@@ -12,6 +12,8 @@ pub(crate) fn clean_up(store: &Path) -> Vec<Finding> {
     let finding = |severity, text: String, fix: &str| {
         Finding::new(severity, LikelyCause::known("leftover", text, fix))
     };
+    // A run of an earlier release may just have been copied in, with its journal.
+    perjury_store::migrate_runs(store);
     let mut all = Vec::new();
     for Left { journal, undone, doubt } in undo::replay_left(store) {
         // A run keeps its journal among its files.

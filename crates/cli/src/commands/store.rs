@@ -50,9 +50,11 @@ fn open(store: &Path) -> Result<Index> {
     Ok(Index::open(Arc::new(stores::there(store)?))?)
 }
 
-/// Rebuilds the index from the run directories.
+/// Migrates what was copied in from an earlier release, and rebuilds the index from the run directories.
 pub(crate) fn reindex(args: &Reindex) -> Result<ExitCode> {
-    let read = open(&args.store)?.reindex()?;
+    let index = open(&args.store)?;
+    perjury_campaign::migrate_again(index.store()).map_err(|e| usage(e.to_string()))?;
+    let read = index.reindex()?;
     output::write(&format!("{} runs", read.read))?;
     Ok(ExitCode::SUCCESS)
 }

@@ -1,6 +1,7 @@
 //! What earlier releases wrote still opens. Each folder of `tests/releases` is one release; `cargo xtask release` adds the next.
 
 mod builds;
+mod migration;
 
 use crate::support::service::Service;
 use crate::support::{binary, ended, latest, perjury, stderr, stdout, turn};
@@ -326,6 +327,10 @@ fn stores_are_served() {
             assert_eq!(&get(&format!("runs/{id}/timeline"))["operations"], operations, "{id}");
             let has_findings = get(&format!("findings?run={id}"))["findings"] != json!([]);
             assert_eq!(has_findings, report["verdict"] == "invalid", "{id}");
+            // The pages know only the form of today's reports.
+            let served = &detail["report"];
+            assert_eq!(served["findings"][0]["judgement"] == "violation", has_findings, "{id}");
+            assert!(!served["headline"].as_str().unwrap().contains(" witnessed, "), "{id}");
             for part in ["operations", "logs", "ticket", "files/report.json"] {
                 get(&format!("runs/{id}/{part}"));
             }

@@ -72,12 +72,13 @@ pub struct CampaignStore {
 }
 
 impl CampaignStore {
-    /// Opens the campaigns of this store, and creates their folder if needed.
+    /// Opens the campaigns of this store, after [migrating](crate::migrate) it, and creates their folder if needed.
     ///
     /// # Errors
-    /// [`CampaignStoreError::Store`] when it cannot be created.
+    /// [`CampaignStoreError::Store`] when the store cannot be migrated, or the folder cannot be created.
     pub fn open(store: Arc<Store>) -> Result<CampaignStore, CampaignStoreError> {
-        let root = store.root().join(".campaigns");
+        crate::migrate(&store)?;
+        let CampaignStore { store, root } = CampaignStore::at(store);
         store.make_private();
         match create_private(&root) {
             // Without the folder there are no campaigns, and the store must still open so that runs can be deleted.
@@ -85,6 +86,11 @@ impl CampaignStore {
             created => created.map_err(StoreError::io("create", &root))?,
         }
         Ok(CampaignStore { store, root })
+    }
+
+    /// The campaigns of this store, in whatever form they are. Writes nothing.
+    pub(crate) fn at(store: Arc<Store>) -> CampaignStore {
+        CampaignStore { root: store.root().join(".campaigns"), store }
     }
 
     /// The store.

@@ -14,6 +14,7 @@ mod executor;
 mod findings;
 mod grid;
 mod matrix;
+mod migration;
 mod nearest;
 mod overview;
 mod public_plan;
@@ -39,6 +40,7 @@ pub use matrix::{
     CampaignPlan, Matrix, PLAN_BYTES_MAX, PlanError, PlanLookup, RUNS_MAX, Resolved, Seeds,
     parse as parse_plan, plan_schema, resolve as resolve_plan, runs_of,
 };
+pub use migration::{migrate, migrate_again};
 pub use overview::{Before, Cell, Column, Facts, Overview, RunFacts, Setting, SettingChange};
 pub use public_plan::public_plan;
 pub use queue::{Change, Queue, Until};

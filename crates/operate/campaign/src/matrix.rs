@@ -7,7 +7,7 @@ use crate::audit::{Audit, AuditPlan};
 use crate::nearest;
 use crate::shrink::{Shrink, ShrinkPlan};
 use perjury_run::{Author, ResolveContext, RunPlan, Settings};
-use perjury_store::{BadId, Provenance, Retention, RunId, Store};
+use perjury_store::{BadId, FormatVersion, Provenance, Retention, RunId, Store};
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -103,6 +103,10 @@ pub struct Matrix {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CampaignPlan {
+    /// The version of this file's format [default: 1]. A release refuses a version that it does not know.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "Option<u32>")]
+    pub format: FormatVersion<1>,
     /// The campaign's name: letters, digits, dots, underscores and dashes. Runs are named after it.
     pub name: String,
     /// A description of its purpose.

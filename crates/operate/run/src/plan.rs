@@ -198,6 +198,9 @@ impl ClusterPlan {
 /// The resolved plan of one run, as `plan.json` holds it. The same plan generates the same operations and faults again.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RunPlan {
+    /// The version of this file's format.
+    #[serde(default)]
+    pub format: perjury_store::FormatVersion<1>,
     /// The run's name: the folder in the store.
     pub name: String,
     /// The named plan whose steps run instead of the schedule, such as `raft-failover`.

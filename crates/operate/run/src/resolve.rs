@@ -173,6 +173,7 @@ impl Settings {
             schedule: Vec::new(),
         };
         let mut plan = RunPlan {
+            format: perjury_store::FormatVersion,
             application: None,
             watch: None,
             round: None,

@@ -26,6 +26,7 @@ pub fn write(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
     let temp = temporary(path);
     let written = (|| {
         let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temp)?;
+        crate::owner_only::hand_over(&file, path);
         file.write_all(bytes)?;
         file.sync_all()?;
         fs::rename(&temp, path)

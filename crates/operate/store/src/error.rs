@@ -41,6 +41,27 @@ pub enum StoreError {
         /// The store.
         root: PathBuf,
     },
+    /// A later release has written the store.
+    #[error("the store {} has version {found}, and this release reads versions up to {newest}; upgrade Perjury", root.display())]
+    Newer {
+        /// The store.
+        root: PathBuf,
+        /// Its version.
+        found: u32,
+        /// The version that this release writes.
+        newest: u32,
+    },
+    /// An earlier release has written the store, and this process cannot migrate it.
+    #[error(
+        "cannot migrate the store {} to the format of this release: {why}; nothing is lost. Repeat the command as its owner or as root, make room on its disk, or use a copy that you can write to",
+        root.display()
+    )]
+    Unmigrated {
+        /// The store.
+        root: PathBuf,
+        /// What is in the way.
+        why: String,
+    },
     /// An invalid run identifier.
     #[error(transparent)]
     BadId(#[from] BadId),

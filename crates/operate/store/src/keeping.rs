@@ -5,8 +5,8 @@ use crate::id::RunId;
 use crate::index::{Index, IndexError};
 use crate::links::SharedRuns;
 use crate::run_dir::RunDir;
-use crate::summary::{RunStatus, RunSummary};
-use crate::triage::{Triage, Triages};
+use crate::summary::RunStatus;
+use crate::triage::Triages;
 use chrono::{DateTime, Utc};
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::catalogue::groups::COMMIT_REGRESSION;
@@ -14,8 +14,6 @@ use perjury_report::{Report, Verdict, watched};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The signature under which a ticket is recorded if its run lost or duplicated records without breaking a promise.
-const ALLOWED_DAMAGE: &str = "records-lost-or-duplicated";
 /// How the first note of a watch begins if the user's command did not succeed.
 const COMMAND_FAILURES: [&str; 2] = ["The command ", "The watch ended before the command"];
 
@@ -85,8 +83,7 @@ impl Index {
                 continue;
             };
             let plan = dir.plan::<Value>().ok().flatten().unwrap_or_default();
-            let has_ticket =
-                dir.has_ticket() || decided.contains(&run.id) || may_be_meant(&run, &triages);
+            let has_ticket = dir.has_ticket() || decided.contains(&run.id);
             let reasons = [
                 (Kept::NoRun, run.verdict.is_none() && !dir.is_run()),
                 (Kept::Running, run.status == RunStatus::Running),
@@ -119,18 +116,6 @@ fn best_examples(history: &BuildHistory) -> BTreeSet<String> {
         best.extend(chosen.into_iter().flatten().map(|run| run.id.clone()));
     }
     best
-}
-
-/// A decision of release 0.5.0 or earlier does not name its runs, so it may refer to any earlier run with its finding.
-fn may_be_meant(run: &RunSummary, triages: &[Triage]) -> bool {
-    let started = run.started.as_deref().and_then(|at| DateTime::parse_from_rfc3339(at).ok());
-    let is_damaged = run.ledger.is_some_and(|all| all.lost > 0 || all.duplicated > 0);
-    let found = run.findings.iter().map(|finding| finding.signature.as_str());
-    let subjects = [run.subject(), run.subject().allowing()];
-    found.chain(is_damaged.then_some(ALLOWED_DAMAGE)).any(|signature| {
-        let mut decisions = subjects.iter().filter_map(|one| Triage::on(triages, one, signature));
-        decisions.any(|one| one.runs.is_empty() && started.is_none_or(|at| at <= one.decided))
-    })
 }
 
 /// Whether the report of a watch has anything on which a watch can fail. Its verdict may be *valid* all the same.

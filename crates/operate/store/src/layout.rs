@@ -5,8 +5,12 @@ use crate::status::StatusFile;
 use std::fs;
 use std::path::Path;
 
+/// The file with the version of a store.
+pub const VERSION_FILE: &str = ".perjury-version";
+/// The file that a process keeps locked while it migrates a store.
+pub const MIGRATION_LOCK: &str = ".migration.lock";
 /// What Perjury keeps at the top of a store, besides the runs.
-pub(crate) const BOOKKEEPING: [&str; 10] = [
+pub(crate) const BOOKKEEPING: [&str; 12] = [
     ".access",
     ".blind",
     ".calibrations",
@@ -17,6 +21,8 @@ pub(crate) const BOOKKEEPING: [&str; 10] = [
     ".outbox",
     ".timetables",
     ".uploads",
+    MIGRATION_LOCK,
+    VERSION_FILE,
 ];
 /// A deleted run has a name with this prefix until its last file is gone.
 pub(crate) const DELETED: &str = ".deleted-";

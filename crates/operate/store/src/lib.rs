@@ -26,6 +26,7 @@ mod atomic;
 mod builds;
 mod deletion;
 mod error;
+mod format;
 mod id;
 mod index;
 mod keeping;
@@ -33,6 +34,7 @@ mod layout;
 mod ledger;
 mod links;
 mod logs;
+mod migration;
 mod owner_only;
 mod provenance;
 mod record;
@@ -54,17 +56,19 @@ pub use builds::{
 };
 pub use deletion::Deleted;
 pub use error::StoreError;
+pub use format::FormatVersion;
 pub use id::{BadId, RunId, free_name};
 pub use index::{
     BuildTrend, Estimate, Group, Index, IndexError, Interval, KnownFinding, Refreshed, RunPage,
     RunQuery, SeenRun, Sort, Trend, TrendPoint, VerdictCounts, VersionSeen, VersionTrend, wilson,
 };
 pub use keeping::Kept;
-pub use layout::is_stored_file;
+pub use layout::{MIGRATION_LOCK, VERSION_FILE, is_stored_file};
 pub use ledger::{LedgerSum, RunAnswer, RunLedger};
 pub use links::SharedRuns;
 pub use logs::{LogLine, LogQuery, Stream, read_logs};
-pub use owner_only::create_private;
+pub use migration::migrate_runs;
+pub use owner_only::{create_private, may_rewrite};
 pub use provenance::{BadLabel, Provenance, Purpose};
 pub use record::{RecordedFinding, RunRecord};
 pub use retention::{Expired, Policy, Retention};

@@ -5,9 +5,10 @@
 
 use crate::id::LATEST;
 use crate::layout::{BOOKKEEPING, DELETED, is_run};
-use std::fs::{self, DirBuilder, Permissions};
+use nix::unistd::geteuid;
+use std::fs::{self, DirBuilder, File, Permissions};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 /// The permissions of the group and of all others.
@@ -21,6 +22,23 @@ const STICKY: u32 = 0o1000;
 /// As [`fs::create_dir_all`].
 pub fn create_private(folder: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder)
+}
+
+/// Whether this process can replace what is at this path, or below it, without locking its owner out.
+#[must_use]
+pub fn may_rewrite(path: &Path) -> bool {
+    geteuid().is_root() || !path.metadata().is_ok_and(|it| it.uid() != geteuid().as_raw())
+}
+
+/// Gives a file that root writes to the owner of its folder. Faults need root, and the user must still be able to read the store afterwards.
+pub(crate) fn hand_over(file: &File, path: &Path) {
+    if geteuid().is_root()
+        && let Some(Ok(folder)) = path.parent().map(fs::metadata)
+        && folder.uid() != 0
+        && let Err(error) = fchown(file, Some(folder.uid()), Some(folder.gid()))
+    {
+        tracing::debug!(%error, path = %path.display(), "the file stays root's");
+    }
 }
 
 /// Closes what is Perjury's in this store to other users. A folder that also holds files of the user's keeps its permissions.

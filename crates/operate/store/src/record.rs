@@ -150,7 +150,7 @@ impl RunRecord {
         cluster_parts(self.cluster.as_deref().unwrap_or_default()).1
     }
 
-    /// The label of its build; empty if it is not known. Releases up to 0.5.0 recorded only the version.
+    /// The label of its build, or else the version of its cluster; empty if neither is known.
     #[must_use]
     pub fn build(&self) -> &str {
         self.provenance.build.as_deref().unwrap_or_else(|| self.version())

@@ -196,7 +196,7 @@ impl RunDir {
         Ok(Some(bytes + before.unwrap_or(0)))
     }
 
-    /// Where the run comes from. Releases up to 0.5.0 did not record that.
+    /// Where the run comes from; `None` if that was not recorded.
     ///
     /// # Errors
     /// As [`RunDir::status`].
@@ -319,12 +319,12 @@ impl RunDir {
         self.read_json("status.json")
     }
 
-    /// The report as stored on disk; `None` when there is none.
+    /// The report, [upgraded](perjury_report::read_stored) if an earlier release wrote it; `None` when there is none.
     ///
     /// # Errors
     /// As [`RunDir::status`].
     pub fn report<T: DeserializeOwned>(&self) -> Result<Option<T>, StoreError> {
-        self.read_json("report.json")
+        self.read_with("report.json", perjury_report::read_stored)
     }
 
     /// The plan as stored on disk; `None` when there is none.
@@ -416,15 +416,25 @@ impl RunDir {
         atomic::write(path, &bytes)
     }
 
-    fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, StoreError> {
+    pub(crate) fn read_json<T: DeserializeOwned>(
+        &self,
+        name: &str,
+    ) -> Result<Option<T>, StoreError> {
+        self.read_with(name, |text| serde_json::from_slice(text))
+    }
+
+    fn read_with<T>(
+        &self,
+        name: &str,
+        parse: fn(&[u8]) -> serde_json::Result<T>,
+    ) -> Result<Option<T>, StoreError> {
         let Some(path) = self.file(name)? else { return Ok(None) };
         let bytes = fs::metadata(&path).map_err(StoreError::io("read", &path))?.len();
         if bytes > JSON_BYTES_MAX {
             return Err(StoreError::TooLarge { path, bytes, max: JSON_BYTES_MAX });
         }
         let text = fs::read(&path).map_err(StoreError::io("read", &path))?;
-        let value = serde_json::from_slice(&text);
-        value.map(Some).map_err(|source| StoreError::Json { path, source })
+        parse(&text).map(Some).map_err(|source| StoreError::Json { path, source })
     }
 }
 

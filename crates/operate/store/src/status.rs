@@ -1,5 +1,6 @@
 //! Which process writes a run directory, and how the run ended.
 
+use crate::format::FormatVersion;
 use chrono::{DateTime, Utc};
 use nix::errno::Errno;
 use nix::sys::signal::kill;
@@ -22,6 +23,9 @@ pub enum WriterState {
 /// `status.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatusFile {
+    /// The version of the run directory: of all its files that have none of their own.
+    #[serde(default)]
+    pub format: FormatVersion<1>,
     /// The writer's state.
     pub status: WriterState,
     /// The writer's process.
@@ -44,6 +48,7 @@ impl StatusFile {
     pub fn running(started: DateTime<Utc>) -> StatusFile {
         let pid = std::process::id();
         StatusFile {
+            format: FormatVersion,
             status: WriterState::Running,
             pid,
             pid_start: processes::find(pid).ok().flatten().map(|process| process.start),

@@ -3,7 +3,7 @@
 use crate::atomic;
 use crate::error::StoreError;
 use crate::id::{LATEST, RunId, component, free_name};
-use crate::layout::is_run;
+use crate::layout::{BOOKKEEPING, is_run};
 use crate::owner_only::{close_store, create_private};
 use crate::run_dir::{RunDir, entries};
 use crate::summary::{Look, RunSummary};
@@ -34,7 +34,7 @@ pub struct Run {
     pub dir: RunDir,
     /// Its entry in the list of runs.
     pub summary: RunSummary,
-    /// The report, as stored on disk.
+    /// The report, as [`RunDir::report`] reads it.
     pub report: Option<Value>,
     /// The plan, as stored on disk.
     pub plan: Option<Value>,
@@ -107,6 +107,11 @@ impl Store {
     /// The directory that holds everything.
     pub fn root(&self) -> &Path {
         &self.root
+    }
+
+    /// Whether it has any of Perjury's files besides runs. A folder that only happens to be two levels above a run has none.
+    pub fn has_bookkeeping(&self) -> bool {
+        BOOKKEEPING.iter().any(|name| self.root.join(name).exists())
     }
 
     /// Checks that its disk has room for more.

@@ -2,15 +2,15 @@
 
 use serde_json::Value;
 
-const APPLICATION: &str = "app:";
-const ALLOWED: &str = " (allowed)";
+pub(crate) const APPLICATION: &str = "app:";
+pub(crate) const ALLOWED: &str = " (allowed)";
 
 /// A cluster, an application or a named set of files.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Subject {
     /// Such as `kafka`, `kafka+kafka-clients`, `staging`, `broker-1:9092`, `app:billing` or `files:mirror`; empty if nothing names it.
     pub name: String,
-    /// The driver of its cluster, if it has one. Releases up to 0.3.0 told findings apart by that alone.
+    /// The driver of its cluster, if it has one.
     pub driver: String,
 }
 
@@ -48,19 +48,6 @@ impl Subject {
     #[must_use]
     pub fn without_client(&self) -> &str {
         self.name.split('+').next().unwrap_or_default()
-    }
-
-    /// Its name in release 0.4.0, which told neither applications nor client libraries apart.
-    #[must_use]
-    pub fn former_name(&self) -> String {
-        let (name, allowed) =
-            self.name.strip_suffix(ALLOWED).map_or((&*self.name, ""), |name| (name, ALLOWED));
-        let former = if name.starts_with(APPLICATION) {
-            &self.driver
-        } else {
-            name.split('+').next().unwrap_or(name)
-        };
-        format!("{former}{allowed}")
     }
 
     /// The same for damage that its settings allow, which is never the same finding as a violation.

@@ -2,20 +2,18 @@
 
 use crate::id::RunId;
 use crate::ledger::{RunAnswer, RunLedger};
-use crate::provenance::{Provenance, Purpose};
+use crate::provenance::Provenance;
 use crate::run_dir::RunDir;
 use crate::status::WriterState;
 use crate::subject::Subject;
 use crate::verification::RunEvidence;
 use chrono::{DateTime, SecondsFormat, Utc};
 use perjury_report::catalogue::sequences;
+use perjury_report::report::SCHEMA;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-
-/// The report's schema that this store understands: name and major version.
-const SCHEMA: &str = "perjury.report/1";
 
 /// How complete a run directory is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -72,8 +70,7 @@ pub struct ReportView {
 }
 
 impl ReportView {
-    /// Its findings. A report of release 0.1.0 has none, so each of its violations is one, the most frequent first. The
-    /// signature is then the anomaly's name, as it is today wherever no cause is proved.
+    /// Its findings, as a list shows them.
     fn findings(&self) -> Vec<RunFinding> {
         let mut findings = self.findings.clone();
         // Without a cause, a list would say nothing about a finding but that.
@@ -82,19 +79,6 @@ impl ReportView {
             if let Some((first, rest)) = title.split_at_checked(1) {
                 finding.why = format!("{}{rest}. {}", first.to_uppercase(), finding.why);
             }
-        }
-        if !findings.iter().any(RunFinding::is_violation) {
-            let broken = self.anomalies.iter().filter(|(_, anomaly)| anomaly.prohibited() > 0);
-            let mut broken: Vec<_> = broken.collect();
-            broken.sort_by_key(|(_, anomaly)| std::cmp::Reverse(anomaly.prohibited()));
-            let finding = |(name, anomaly): (&String, &AnomalyView)| RunFinding {
-                signature: name.clone(),
-                anomaly: name.clone(),
-                judgement: "violation".into(),
-                count: anomaly.prohibited(),
-                why: "The release that wrote this report did not look for the cause.".into(),
-            };
-            findings.splice(0..0, broken.into_iter().map(finding));
         }
         findings
     }
@@ -321,7 +305,7 @@ impl Look {
         }
         match run.status() {
             Ok(state) => look.state = state,
-            Err(e) => look.note(format!("{e}. Remove the file if the run is over.")),
+            Err(e) => look.note(format!("{e}. If it is damaged and the run is over, remove it.")),
         }
         // A writer that says why it ended before its first event has said all that there is to say.
         let explained = look
@@ -379,7 +363,7 @@ impl Look {
         RunSummary {
             tested: (subject.name != subject.driver).then_some(subject.name),
             evidence: self.evidence.clone(),
-            provenance: self.provenance(id, version.as_deref()),
+            provenance: self.provenance(version.as_deref()),
             id: id.to_string(),
             name: id.name().to_owned(),
             time: id.time().to_owned(),
@@ -411,12 +395,9 @@ impl Look {
         }
     }
 
-    /// Releases up to 0.5.0 recorded only the version, and gave shrinking trials a name of their own.
-    fn provenance(&self, id: &RunId, version: Option<&str>) -> Provenance {
-        let recorded = self.provenance.clone().unwrap_or_else(|| Provenance {
-            purpose: if id.name().ends_with("-shrink") { Purpose::Shrink } else { Purpose::Test },
-            ..Provenance::default()
-        });
+    /// Without a label, a build is named after the version of its cluster.
+    fn provenance(&self, version: Option<&str>) -> Provenance {
+        let recorded = self.provenance.clone().unwrap_or_default();
         Provenance { build: recorded.build.or(version.map(str::to_owned)), ..recorded }
     }
 

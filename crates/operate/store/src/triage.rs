@@ -5,8 +5,8 @@ use crate::error::StoreError;
 use crate::store::Store;
 use crate::subject::Subject;
 use chrono::{DateTime, Utc};
-use perjury_report::harm::signature_without_error;
 use schemars::JsonSchema;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -32,24 +32,18 @@ pub enum Status {
 /// The triage decision on one finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Triage {
-    /// The name of what was tested, or a driver.
+    /// The name of what was tested.
     pub cluster: String,
-    /// Whether it is about that subject alone. Otherwise it also holds for all with this driver that have no decision of their own.
-    #[serde(default)]
-    pub exact: bool,
     /// The finding's signature.
     pub signature: String,
     /// What was decided: open, reported or fixed.
     pub status: Status,
     /// The address of its ticket.
     pub ticket: Option<String>,
-    /// Whether `cluster` also tells applications and client libraries apart, as it does from release 0.5.0 on.
-    #[serde(default)]
-    pub by_client: bool,
     /// When it was decided.
     pub decided: DateTime<Utc>,
-    /// The runs that this decision, the earlier ones and their tickets were about. Releases up to 0.5.0 did not record them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// The runs that this decision, the earlier ones and their tickets were about.
+    #[serde(default)]
     pub runs: Vec<String>,
 }
 
@@ -57,25 +51,7 @@ impl Triage {
     /// The one among `all` that holds for a finding.
     #[must_use]
     pub fn on<'a>(all: &'a [Triage], subject: &Subject, signature: &str) -> Option<&'a Triage> {
-        // Up to 0.5.0, the signature of a crash or a stall did not name the error that its broker had logged.
-        let without_error = signature_without_error(signature);
-        Triage::with_signature(all, subject, signature)
-            .or_else(|| Triage::with_signature(all, subject, without_error?))
-    }
-
-    fn with_signature<'a>(
-        all: &'a [Triage],
-        subject: &Subject,
-        signature: &str,
-    ) -> Option<&'a Triage> {
-        let own = all.iter().find(|one| one.exact && one.is_of(&subject.name, signature));
-        let former = || {
-            all.iter().find(|one| {
-                one.exact && !one.by_client && one.is_of(&subject.former_name(), signature)
-            })
-        };
-        own.or_else(former)
-            .or_else(|| all.iter().find(|one| !one.exact && one.is_of(&subject.driver, signature)))
+        all.iter().find(|one| one.is_of(&subject.name, signature))
     }
 
     fn is_of(&self, cluster: &str, signature: &str) -> bool {
@@ -111,6 +87,10 @@ impl Triages {
     /// # Errors
     /// [`StoreError::Io`] when the file cannot be read, [`StoreError::Json`] when it holds something else.
     pub fn all(&self) -> Result<Vec<Triage>, StoreError> {
+        self.read()
+    }
+
+    pub(crate) fn read<T: DeserializeOwned>(&self) -> Result<Vec<T>, StoreError> {
         match fs::read(&self.path) {
             Ok(bytes) => serde_json::from_slice(&bytes)
                 .map_err(|source| StoreError::Json { path: self.path.clone(), source }),
@@ -141,8 +121,6 @@ impl Triages {
     ) -> Result<(), StoreError> {
         self.decide(Triage {
             cluster: subject.name.clone(),
-            exact: true,
-            by_client: true,
             signature: signature.to_owned(),
             status: Status::Reported,
             ticket: Some(ticket.to_owned()),
@@ -167,16 +145,18 @@ impl Triages {
         let held = File::create(&lock).and_then(|file| file.lock().map(|()| file));
         let _held = held.map_err(StoreError::io("lock", &lock))?;
         let mut all = self.all()?;
-        let is_replaced = |other: &Triage| {
-            other.exact == triage.exact && other.is_of(&triage.cluster, &triage.signature)
-        };
+        let is_replaced = |other: &Triage| other.is_of(&triage.cluster, &triage.signature);
         if let Some(earlier) = all.iter().position(is_replaced).map(|at| all.remove(at)) {
             triage.runs.retain(|run| !earlier.runs.contains(run));
             triage.runs.extend(earlier.runs);
         }
         all.push(triage);
+        self.write(&all)
+    }
+
+    pub(crate) fn write(&self, all: &[Triage]) -> Result<(), StoreError> {
         let json = |source| StoreError::Json { path: self.path.clone(), source };
-        let text = serde_json::to_vec_pretty(&all).map_err(json)?;
+        let text = serde_json::to_vec_pretty(all).map_err(json)?;
         atomic::write(&self.path, &text)
     }
 }

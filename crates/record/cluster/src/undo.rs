@@ -15,7 +15,6 @@ pub use crate::undo_action::UndoAction;
 use parking_lot::Mutex;
 use perjury_platform::processes::boot_id;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -36,17 +35,6 @@ const AFTERMATH: Duration = Duration::from_secs(1);
 enum Line {
     Entry(UndoEntry),
     Undone { undone: u64 },
-}
-
-impl Line {
-    /// Release 0.1.0 named the kind of an entry `deed`. Its kinds and their fields are today's.
-    fn parse(bytes: &[u8]) -> serde_json::Result<Line> {
-        let mut fields: Map<String, Value> = serde_json::from_slice(bytes)?;
-        if let Some(kind) = fields.remove("deed") {
-            fields.insert("action".into(), kind);
-        }
-        serde_json::from_value(fields.into())
-    }
 }
 
 /// A change that must be undone.
@@ -210,7 +198,7 @@ fn read(path: &Path) -> io::Result<Contents> {
             break;
         }
         contents.torn = line.last() != Some(&b'\n');
-        match Line::parse(&line) {
+        match serde_json::from_slice(&line) {
             Ok(Line::Entry(entry)) => {
                 contents.last = contents.last.max(entry.seq);
                 open.insert(entry.seq, entry);
@@ -525,7 +513,7 @@ mod tests {
     }
 
     #[test]
-    fn every_kind_of_entry_of_the_first_release_is_read() {
+    fn every_kind_of_entry_keeps_its_fields() {
         let process = ProcessIdentity { pid: 7, start_ticks: 8 };
         let (path, name) = (|| PathBuf::from("/p"), || "n".to_owned());
         for (fields, action) in [
@@ -543,10 +531,10 @@ mod tests {
             ),
         ] {
             let by = r#""by":{"pid":7,"start_ticks":8}"#;
-            let line = format!(r#"{{"seq":1,"boot":"n","deed":{fields},"node":2,{by}}}"#);
+            let line = format!(r#"{{"seq":1,"boot":"n","action":{fields},"node":2,{by}}}"#);
             let node = Some(NodeId(2));
             let entry = UndoEntry { seq: 1, boot: name(), action, node, by: process };
-            assert_eq!(Line::parse(line.as_bytes()).unwrap(), Line::Entry(entry));
+            assert_eq!(serde_json::from_str::<Line>(&line).unwrap(), Line::Entry(entry));
         }
     }
 

@@ -28,15 +28,6 @@ fn family(table: &str, name: &str) -> String {
     format!("{table}/{}.*", name.split('.').next().unwrap_or(name))
 }
 
-/// The setting with this name. Searches that release 0.5.0 stored have the paths of fields in `plan.json`.
-fn setting(name: &str) -> &str {
-    match name.rsplit('/').next().unwrap_or(name) {
-        "send_timeout_ms" => "send_timeout",
-        "fault_settings" => "fault_set",
-        setting => setting,
-    }
-}
-
 /// The settings and the families of properties that do not have their defaults.
 pub(super) fn unusual(plan: &RunPlan) -> Vec<String> {
     let mut all = BTreeSet::from_iter(
@@ -63,11 +54,11 @@ pub(super) fn reset(plan: &RunPlan, names: &[String]) -> Option<RunPlan> {
                 .for_each(|pairs| pairs.retain(|pair| !names.contains(&family(table, &pair.key))));
         }
         for name in names.iter().filter(|name| !name.ends_with('*')) {
-            *settings = settings.without(setting(name));
+            *settings = settings.without(name);
         }
     });
     let mut smaller = smaller.ok()?;
-    smaller.round.take_if(|_| names.iter().any(|name| setting(name) == ROUND));
+    smaller.round.take_if(|_| names.iter().any(|name| name == ROUND));
     Some(smaller)
 }
 

@@ -163,11 +163,9 @@ fn an_experiment_without_faults_is_said_to_have_no_fault() {
 }
 
 #[test]
-fn a_search_that_release_0_5_stored_still_removes_its_settings() {
+fn a_run_of_an_audit_can_lose_its_round_together_with_settings() {
     let plan = recorded().0;
-    let stored = ["/client/send_timeout_ms", "/transaction_mix", "/round"].map(str::to_owned);
-    let smaller = settings::reset(&plan, &stored).unwrap();
+    let names = ["send_timeout", "transaction_mix", "round"].map(str::to_owned);
+    let smaller = settings::reset(&plan, &names).unwrap();
     assert!(smaller != plan && smaller.round.is_none());
-    let current = ["send_timeout", "transaction_mix", "round"].map(str::to_owned);
-    assert_eq!(settings::reset(&plan, &current), Some(smaller));
 }

@@ -38,7 +38,7 @@ use std::time::{Duration, SystemTime};
 /// A directory or file that changed this recently may change again within the resolution of its time of change.
 const FRESH: Duration = Duration::from_secs(2);
 
-/// What can go wrong with the index. None of it touches a run directory.
+/// What can go wrong with the index. None of it harms a run directory.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum IndexError {
@@ -227,6 +227,8 @@ struct Changes {
 
 impl Changes {
     fn read(&mut self, dir: &RunDir) {
+        // It may just have been copied in from the store of an earlier release.
+        dir.migrate();
         let stamp = Stamp::of(dir.path());
         let look = Look::at(dir);
         let summary = look.summary(dir.id());

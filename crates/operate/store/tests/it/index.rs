@@ -294,9 +294,7 @@ fn a_finding_is_one_line_for_all_runs_and_comes_back_after_it_was_fixed() {
         let ticket = ticket.map(str::to_owned);
         triages.decide(Triage {
             runs: Vec::new(),
-            by_client: true,
             cluster,
-            exact: false,
             signature,
             status,
             ticket,
@@ -411,17 +409,12 @@ fn a_reported_finding_keeps_its_ticket_until_it_is_opened_again() {
     assert_eq!(triages.ticket(&of("testbed").allowing(), "cut-by-leader").unwrap(), None);
     assert_eq!(index.findings().unwrap()[0].status, FindingStatus::Reported);
     let reported = triages.all().unwrap().remove(0);
-    triages
-        .decide(Triage { runs: Vec::new(), status: FindingStatus::Open, ..reported.clone() })
-        .unwrap();
+    triages.decide(Triage { runs: Vec::new(), status: FindingStatus::Open, ..reported }).unwrap();
     assert_eq!(ticket("testbed"), None);
-    // As release 0.3.0 wrote it.
-    triages.decide(Triage { runs: Vec::new(), exact: false, ..reported }).unwrap();
-    assert_eq!((ticket("app:billing").as_deref(), ticket("testbed")), (Some(url), None));
 }
 
 #[test]
-fn a_decision_about_all_crashes_holds_for_a_crash_with_an_error_but_not_the_reverse() {
+fn a_decision_holds_only_for_its_own_signature() {
     let dir = tempfile::tempdir().unwrap();
     let (store, _) = opened(&dir);
     let subject = perjury_store::Subject { name: "testbed".into(), driver: "testbed".into() };
@@ -429,7 +422,8 @@ fn a_decision_about_all_crashes_holds_for_a_crash_with_an_error_but_not_the_reve
     let ticket = |signature| triages.ticket(&subject, signature).unwrap();
     triages.mark_reported(&subject, "broker-crash", url, None).unwrap();
     triages.mark_reported(&subject, "stuck-broker-logged-panic-in-log.rs", url, None).unwrap();
-    assert_eq!(ticket("broker-crash-logged-panic-in-log.rs").as_deref(), Some(url));
+    assert_eq!(ticket("broker-crash").as_deref(), Some(url));
+    assert_eq!(ticket("broker-crash-logged-panic-in-log.rs"), None);
     assert_eq!(
         [ticket("stuck-broker"), ticket("stuck-broker-logged-panic-in-net.rs")],
         [None, None]
@@ -437,32 +431,67 @@ fn a_decision_about_all_crashes_holds_for_a_crash_with_an_error_but_not_the_reve
 }
 
 #[test]
-fn a_decision_holds_for_its_own_client_library_unless_an_earlier_release_made_it() {
+fn an_old_decision_goes_to_each_finding_that_it_held_for() {
+    use FindingStatus::{Fixed, Open};
     let dir = tempfile::tempdir().unwrap();
     let (store, index) = opened(&dir);
-    finished(&store, "a", 1, "invalid", "1");
-    let header = json!({"perjury": "history", "cluster": {"driver": "testbed"}, "plan": {"client_library": "sarama 1.0"}});
-    fs::write(finished(&store, "a", 2, "invalid", "1").history_path(), format!("{header}\n"))
-        .unwrap();
+    let runs = [1, 2, 3].map(|second| finished(&store, "a", second, "invalid", "1"));
+    let plans = [
+        json!({"client_library": "sarama 1.0"}),
+        json!({"cluster": {"described_as": "staging-cluster"}}),
+    ];
+    for (run, plan) in runs[1..].iter().zip(plans) {
+        let header = json!({"perjury": "history", "cluster": {"driver": "testbed"}, "plan": plan});
+        fs::write(run.history_path(), format!("{header}\n")).unwrap();
+    }
     index.reindex().unwrap();
-    for (by_client, of_other) in [(false, FindingStatus::Fixed), (true, FindingStatus::Open)] {
-        let (cluster, signature) = ("testbed".to_owned(), "cut-by-leader".to_owned());
-        let status = FindingStatus::Fixed;
-        Triages::of(&store)
-            .decide(Triage {
-                runs: Vec::new(),
-                cluster,
-                exact: true,
-                by_client,
-                signature,
-                status,
-                ticket: None,
-                decided: at(10),
-            })
-            .unwrap();
+    // As releases 0.3.0, 0.4.0 and 0.5.0 wrote them.
+    for (mut old, statuses) in [
+        (json!({}), [Fixed, Fixed, Fixed]),
+        (json!({"exact": true}), [Fixed, Fixed, Open]),
+        (json!({"exact": true, "by_client": true}), [Fixed, Open, Open]),
+    ] {
+        (old["cluster"], old["signature"]) = (json!("testbed"), json!("cut-by-leader"));
+        (old["status"], old["decided"]) = (json!("fixed"), json!(at(10)));
+        let migrated = migrated(&store, &json!([old]));
         let mut all = index.findings().unwrap();
         all.sort_by_key(|one| one.cluster.len());
-        let told = all.iter().map(|one| (one.cluster.as_str(), one.status, one.clients.len()));
-        assert_eq!(Vec::from_iter(told), [("testbed", status, 2), ("testbed+sarama", of_other, 2)]);
+        let told = all.iter().map(|one| (one.cluster.as_str(), one.status));
+        let clusters = ["testbed", "testbed+sarama", "staging-cluster"];
+        assert_eq!(Vec::from_iter(told), Vec::from_iter(clusters.into_iter().zip(statuses)));
+        assert_eq!((all[0].clients.len(), all[1].clients.len()), (2, 2));
+        // Retention keeps the runs that it may have been about.
+        let own = migrated.iter().find(|one| one.cluster == "testbed").unwrap();
+        assert_eq!(own.runs, [runs[0].id().to_string()]);
     }
+}
+
+/// The decisions of a store after those of an earlier release were migrated. A second migration must change nothing.
+fn migrated(store: &Store, old: &serde_json::Value) -> Vec<Triage> {
+    let path = store.root().join(".findings.json");
+    fs::write(&path, old.to_string()).unwrap();
+    store.migrate_triages().unwrap();
+    let once = fs::read(&path).unwrap();
+    store.migrate_triages().unwrap();
+    assert_eq!(fs::read(&path).unwrap(), once);
+    Triages::of(store).all().unwrap()
+}
+
+#[test]
+fn only_a_decision_from_before_errors_were_in_signatures_goes_to_crashes_with_errors() {
+    let dir = tempfile::tempdir().unwrap();
+    let (store, _) = opened(&dir);
+    let (run, logged) = (finished(&store, "a", 1, "invalid", "1"), "broker-crash-logged-panic");
+    let mut report: serde_json::Value = run.report().unwrap().unwrap();
+    report["findings"][0]["signature"] = logged.into();
+    run.write_report(&report).unwrap();
+    let mut old = json!({
+        "cluster": "testbed", "exact": true, "by_client": true, "signature": "broker-crash", "status": "fixed", "decided": at(10),
+    });
+    let signatures = |old: &serde_json::Value| {
+        Vec::from_iter(migrated(&store, &json!([old])).into_iter().map(|one| one.signature))
+    };
+    assert_eq!(signatures(&old), ["broker-crash", logged]);
+    old["runs"] = json!(["a/another"]);
+    assert_eq!(signatures(&old), ["broker-crash"]);
 }

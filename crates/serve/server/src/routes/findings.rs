@@ -72,7 +72,7 @@ pub(crate) async fn of_run(
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Decision {
-    /// What was tested, as the list names it. A driver stands for all its clusters, unless the list names it too.
+    /// What was tested, as the list names it. A driver stands for all its clusters that show the finding, unless the list names it too.
     cluster: String,
     /// The finding's signature.
     signature: String,
@@ -105,30 +105,26 @@ pub(crate) async fn decide(
         index.refresh()?;
         let mut known = index.findings()?;
         known.retain(|one| one.finding.signature == signature);
-        let exact = known.iter().any(|one| one.cluster == cluster);
-        if !exact && !known.iter().any(|one| one.driver == cluster) {
+        let is_listed = known.iter().any(|one| one.cluster == cluster);
+        known.retain(|one| if is_listed { one.cluster == cluster } else { one.driver == cluster });
+        if known.is_empty() {
             return Err(ApiError::not_found(
                 format!("no run shows {signature} on {cluster}"),
                 "The findings are at /api/v1/findings.",
             ));
         }
-        // The page of a finding shows these two runs, so a size limit must keep them.
-        let meant = known
-            .iter()
-            .filter(|one| if exact { one.cluster == cluster } else { one.driver == cluster });
-        let runs = BTreeSet::from_iter(
-            meant.flat_map(|one| [one.first.run.clone(), one.last.run.clone()]),
-        );
-        Triages::of(&store).decide(Triage {
-            cluster,
-            exact,
-            by_client: true,
-            signature,
-            status,
-            ticket: given(ticket),
-            decided: Utc::now(),
-            runs: runs.into_iter().collect(),
-        })?;
+        for one in known {
+            // The page of a finding shows these two runs, so a size limit must keep them.
+            let runs = BTreeSet::from([one.first.run, one.last.run]);
+            Triages::of(&store).decide(Triage {
+                cluster: one.cluster,
+                signature: signature.clone(),
+                status,
+                ticket: given(ticket.clone()),
+                decided: Utc::now(),
+                runs: runs.into_iter().collect(),
+            })?;
+        }
         Ok(DescribedFinding::all(&store, &index.findings()?))
     });
     Ok(Json(FindingList { findings: decided.await?? }))
