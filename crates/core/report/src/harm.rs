@@ -21,7 +21,7 @@ pub fn signature_with_error(anomaly: &str, error: &str) -> String {
     format!("{anomaly}{BEFORE_ERROR}{}", error.replace(' ', "-"))
 }
 
-/// The anomaly in such a signature. Up to 0.5.0 it was the whole signature, so decisions and lists that name it still apply.
+/// The anomaly in such a signature.
 #[must_use]
 pub fn signature_without_error(signature: &str) -> Option<&str> {
     Some(signature.split_once(BEFORE_ERROR)?.0)

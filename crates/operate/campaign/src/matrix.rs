@@ -7,8 +7,8 @@ use crate::audit::AuditPlan;
 use crate::nearest;
 use crate::search::Searches;
 use crate::shrink::ShrinkPlan;
-use perjury_run::{Author, Overrides, ResolveContext, RunPlan, Settings};
-use perjury_store::{BadId, Provenance, Retention, RunId, Store};
+use perjury_run::{Author, ResolveContext, RunPlan, Settings};
+use perjury_store::{BadId, FormatVersion, Provenance, Retention, RunId, Store};
 use perjury_worker::plan::Workload;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -104,6 +104,10 @@ pub struct Matrix {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CampaignPlan {
+    /// The version of this file's format [default: 1]. A release refuses a version that it does not know.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "Option<u32>")]
+    pub format: FormatVersion<1>,
     /// The campaign's name: letters, digits, dots, underscores and dashes. Runs are named after it.
     pub name: String,
     /// A description of its purpose.
@@ -358,14 +362,6 @@ impl CampaignPlan {
             }
         }
         Ok(runs)
-    }
-
-    /// One line for each deprecated key in this plan, which names its successor.
-    #[must_use]
-    pub fn deprecations(&self) -> BTreeSet<String> {
-        let Matrix { cluster, faults, client, .. } = &self.matrix;
-        let tables = [cluster, faults, client].into_iter().flatten().chain([&self.run]);
-        tables.filter_map(|table| table.plan.as_ref()).flat_map(Overrides::deprecations).collect()
     }
 
     fn basics(&self) -> Vec<PlanError> {

@@ -198,6 +198,9 @@ impl ClusterPlan {
 /// The resolved plan of one run, as `plan.json` holds it. The same plan generates the same operations and faults again.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RunPlan {
+    /// The version of this file's format.
+    #[serde(default)]
+    pub format: perjury_store::FormatVersion<1>,
     /// The run's name: the folder in the store.
     pub name: String,
     /// The named plan whose steps run instead of the schedule, such as `raft-failover`.
@@ -416,6 +419,9 @@ mod tests {
             ("acks = '1'\nidempotence = true", "idempotence needs acks=all"),
             ("min_insync_replicas = 4", "min.insync.replicas cannot exceed"),
             ("partitions = 100000000", "--partitions must be at most"),
+            ("transaction_timeout = 5", "--transaction-timeout must be between"),
+            ("poll_timeout = '2m'", "--poll-timeout must be at most"),
+            ("max_poll_records = 0", "--max-poll-records must be between"),
             ("own_disk = 999999999", "65536 MiB"),
             ("fault_set = { flips = 4000000000 }", "flips must be at most 10000"),
             ("cluster_set = { 'num.io.threads' = 4 }", "does not take num.io.threads=4"),

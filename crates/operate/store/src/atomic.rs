@@ -26,6 +26,7 @@ fn replace<F>(
 pub fn write(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
     replace(path, "write", |folder| {
         let mut draft = NamedTempFile::new_in(folder)?;
+        crate::owner_only::hand_over(draft.as_file(), path);
         draft.as_file_mut().write_all(bytes)?;
         draft.as_file().sync_all().map(|()| draft)
     })
