@@ -14,7 +14,6 @@ use perjury_store::{RunSummary, Subject};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
-use std::os::unix::fs::FileTypeExt;
 use std::path::PathBuf;
 
 /// The placeholder for a cluster that a history does not name.
@@ -50,11 +49,6 @@ pub(crate) struct KnownArgs {
 pub(crate) struct Known(BTreeSet<(String, String)>);
 
 impl KnownArgs {
-    /// Whether the file can be read only once.
-    pub(crate) fn is_pipe(&self) -> bool {
-        self.file.iter().flat_map(std::fs::metadata).any(|file| file.file_type().is_fifo())
-    }
-
     /// What the file says; without one, nothing is known.
     pub(crate) fn read(&self) -> Result<Known> {
         let Some(path) = &self.file else { return Ok(Known::default()) };

@@ -13,7 +13,6 @@ mod causes;
 mod commands;
 mod consent;
 mod deprecated;
-mod disk;
 mod exit;
 mod fail_on;
 mod gate;
@@ -130,9 +129,6 @@ enum Command {
     /// Kill the processes of a cluster when the perjury process that started them dies.
     #[command(hide = true)]
     Guard,
-    /// Split a history by topic-partition, for the tasks of a check on Spark.
-    #[command(hide = true)]
-    Shard(deprecated::shards::ShardArgs),
 }
 
 fn main() -> ExitCode {
@@ -180,7 +176,6 @@ fn main() -> ExitCode {
         Command::Prune(prune) => commands::store::prune(&prune),
         Command::Token(token) => commands::token::run(&token),
         Command::Testbed(testbed) => commands::testbed::run(testbed, args.quiet),
-        Command::Shard(shard) => deprecated::shards::shard(&shard),
         Command::Guard => commands::guard(),
     };
     match result {

@@ -1,20 +1,17 @@
 //! `--memory`: histories that are larger than memory.
 
 use crate::exit::usage;
+use crate::output;
 use anyhow::Result;
 use bytesize::ByteSize;
-use perjury_platform::memory::resident;
-use perjury_platform::processes::own_program;
-use std::os::unix::process::CommandExt;
-use std::process::Command;
-use std::sync::mpsc::{RecvTimeoutError, channel};
+use perjury_platform::memory::{available, resident};
+use perjury_platform::{is_portable, spill};
+use std::thread;
 use std::time::Duration;
 
 /// The program itself takes about as much.
 const LEAST: ByteSize = ByteSize::mib(8);
-/// The variable by which a process knows that it has begun again.
-const PAGED: &str = "PERJURY_PAGED";
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// The memory limit.
 #[derive(clap::Args)]
@@ -32,52 +29,54 @@ impl MemoryArgs {
             return Err(usage(format!("--memory {size} is too little: give a size such as 2GiB")));
         }
         let bytes = usize::try_from(size.as_u64()).unwrap_or(usize::MAX);
-        perjury_platform::spill::start(bytes, &perjury_platform::spill::folder())
+        spill::start(bytes, &spill::folder())
             .map_err(|error| usage(format!("--memory {size}: {error}")))
     }
 
-    pub(crate) fn bytes(&self) -> Option<u64> {
-        self.memory.map(|size| size.as_u64())
-    }
-
-    /// Does work that was divided to fit, which must not write to stdout: if it comes near the limit all the same, the command
-    /// [begins again](Self::begin_again).
-    pub(crate) fn within<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<T> {
-        let Some(size) = self.memory.filter(|size| *size >= LEAST && !has_begun_again()) else {
-            return self.apply().and_then(|()| work());
-        };
-        std::thread::scope(|scope| {
-            let (working, ended) = channel::<()>();
-            let watch = scope.spawn(move || {
-                while resident().is_some_and(|bytes| bytes <= size.as_u64() / 8 * 7) {
-                    if ended.recv_timeout(LOOK_EVERY) != Err(RecvTimeoutError::Timeout) {
-                        return Ok(());
-                    }
-                }
-                tracing::warn!("the shards take more memory than expected: the check begins again, paging to disk");
-                self.begin_again()
-            });
-            let done = work();
-            drop(working);
-            watch.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).and(done)
-        })
-    }
-
-    /// If there is a limit, replaces this process by one that [applies](Self::apply) it from the start. The allocator would go on using
-    /// the memory that it has taken so far, which cannot be paged.
-    pub(crate) fn begin_again(&self) -> Result<()> {
-        if self.memory.is_none() {
-            return Ok(());
-        }
-        Err(Command::new(own_program()?)
-            .arg0("perjury")
-            .args(std::env::args_os().skip(1))
-            .env(PAGED, "1")
-            .exec()
-            .into())
+    pub(crate) fn is_given(&self) -> bool {
+        self.memory.is_some()
     }
 }
 
-pub(crate) fn has_begun_again() -> bool {
-    std::env::var_os(PAGED).is_some()
+/// Says once what to do if this process comes near the memory that was free. The system may then kill it without a message.
+pub(crate) fn advise_when_short() {
+    let watch = || {
+        // Most checks are over before the first look.
+        thread::sleep(LOOK_EVERY);
+        let Some(free) = available() else { return };
+        while let Some(taken) = resident() {
+            if let Some(note) = advice(taken, free, !is_portable()) {
+                return output::to_stderr(&note);
+            }
+            thread::sleep(LOOK_EVERY);
+        }
+    };
+    // The check goes on without advice if there is no thread for it.
+    let _ = thread::Builder::new().name("perjury-memory".into()).spawn(watch);
+}
+
+/// The note for a check that has taken this many of the free bytes, if that is most of them.
+fn advice(taken: u64, free: u64, can_page: bool) -> Option<String> {
+    let remedy = if can_page {
+        let mib = (free / 2).max(LEAST.as_u64()) >> 20;
+        format!("run it again with --memory {mib}MiB, which keeps the rest on disk")
+    } else {
+        "run it on a larger machine, or on Linux with --memory".to_owned()
+    };
+    let taken = (taken > free / 4 * 3).then_some(ByteSize::b(taken))?;
+    Some(format!(
+        "note    the check has taken {taken}, most of the free memory; if the system kills it, {remedy}"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_check_that_takes_most_of_the_free_memory_names_what_helps() {
+        assert_eq!(advice(5 << 30, 8 << 30, true), None);
+        assert!(advice(7 << 30, 8 << 30, true).unwrap().contains("--memory 4096MiB"));
+        assert!(advice(7 << 30, 8 << 30, false).unwrap().contains("on Linux with --memory"));
+    }
 }

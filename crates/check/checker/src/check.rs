@@ -14,10 +14,10 @@ use crate::guesses::{self, Guess};
 use crate::judgement::answer::{self, Allowances};
 use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::explain::SummaryWriter;
-use crate::judgement::judge::FINDINGS;
+use crate::judgement::judge::{self, Findings};
 use crate::judgement::{Entries, Judge, conclude, confidence, goals, open, values};
 use crate::ledger::DamagedRecord;
-use crate::observations::{self, FaultTimeline, Recording, Share};
+use crate::observations::{self, FaultTimeline, Recording};
 use crate::options::{Budgets, Model, Options};
 use crate::par::{self, attempt};
 use crate::report::{ContractReport, RealtimeLag, ReasonDetail, Report, RuleReport, Verdict};
@@ -27,7 +27,6 @@ use perjury_history::printed::FileAccount;
 use perjury_history::{Claims, History};
 use perjury_linear::{Budget, Limits};
 use perjury_report::transaction_version;
-use std::borrow::Cow;
 
 /// Checks a history.
 ///
@@ -61,7 +60,7 @@ pub fn damaged_records(
     let of_effects = perjury_app_checker::damage_of_application(history, &options.rules)
         .or_else(|| perjury_app_checker::damage_of_sides(history, &claims));
     of_effects.unwrap_or_else(|| {
-        let subject = Subject::read(history, None, options);
+        let subject = Subject::read(history, options);
         let (ctx, mut all) = (subject.facts(), Vec::new());
         for page in ctx.fates() {
             all.extend(page.lost.iter().chain(&page.duplicated).map(|one| {
@@ -79,46 +78,17 @@ pub(crate) fn check_rules(history: &History, options: &Options) -> Report {
         .unwrap_or_else(|| run(history, options, Extent::Rules, &mut Limits::new(0, 0)))
 }
 
-/// The report that the answers of the shards give so far, by the rows of the join.
-pub(crate) fn join(
-    history: &History,
-    join: Join<'_>,
-    options: &Options,
-    budget: &mut dyn Budget,
-) -> Report {
-    run(history, options, Extent::Join(join), budget)
-}
-
-/// Works with the facts of one shard.
-pub(crate) fn with_facts<T>(
-    history: &History,
-    share: &Share<'_>,
-    options: &Options,
-    work: impl FnOnce(&Context<'_>) -> T,
-) -> T {
-    work(&Subject::read(history, Some(share), options).facts())
-}
-
-/// What the join of a check in stages has besides its rows.
-#[derive(Clone, Copy)]
-pub(crate) struct Join<'a> {
-    pub(crate) share: &'a Share<'a>,
-    pub(crate) survey: &'a Survey,
-}
-
 /// What is wanted.
 #[derive(Clone, Copy)]
 enum Extent<'a> {
     Rules,
     /// With the guess that would decide its verdict, if there is one.
     Report(Option<Guess<'a>>),
-    Join(Join<'a>),
 }
 
 fn run(history: &History, asked: &Options, extent: Extent<'_>, budget: &mut dyn Budget) -> Report {
     // Observe.
-    let join = if let Extent::Join(join) = extent { Some(join) } else { None };
-    let subject = Subject::read(history, join.map(|join| join.share), asked);
+    let subject = Subject::read(history, asked);
     let mut fit = subject.fit();
     if let Extent::Report(Some(Guess::Basic(reason))) = extent {
         (fit.is_judged, fit.unknown) = (false, Some(reason.clone()));
@@ -126,7 +96,7 @@ fn run(history: &History, asked: &Options, extent: Extent<'_>, budget: &mut dyn 
     let (facts, mut draft) = par::join(
         asked.threads,
         || fit.is_kafka().then(|| attempt(|| subject.facts())),
-        || Draft::begin(&subject, &fit, asked, join.map(|join| join.survey)),
+        || Draft::begin(&subject, &fit, asked),
     );
     let facts = facts.and_then(|facts| draft.admit(facts));
     // Detect and judge.
@@ -193,8 +163,8 @@ impl Fit {
 }
 
 impl<'h> Subject<'h> {
-    fn read(history: &'h History, share: Option<&'h Share<'h>>, asked: &Options) -> Self {
-        let (history, around) = observations::read_share((history, share), asked);
+    fn read(history: &'h History, asked: &Options) -> Self {
+        let (history, around) = observations::read(history, asked);
         // Removing operations creates anomalies, so a shrunk history is checked only for those of the whole.
         let is_shown = |name: &str| match around.watched.lost_topic {
             // The offsets of a topic and its successor cannot be compared.
@@ -222,8 +192,7 @@ impl<'h> Subject<'h> {
         let is_apart = model == Model::Kafka && history.mops_len() > 0 && unfollowed.is_none();
         let unknown = unfollowed.or_else(|| general::unknown_functions(history, model));
         let is_judged = unknown.is_none() || (is_apart && !general::reconfigures(history, around));
-        let lone = coverage::lone_shard(history).filter(|_| history.share.is_none());
-        Fit { model, is_judged: is_judged && lone.is_none(), unknown: lone.or(unknown) }
+        Fit { model, is_judged, unknown }
     }
 
     /// What the contract says of each anomaly that is looked for. A fault that suspended a promise shows there, unless that would
@@ -237,7 +206,7 @@ impl<'h> Subject<'h> {
         let is_left_out = |entry: &Entry| {
             RULES
                 .iter()
-                .any(|rule| rule.entry.name == entry.name && !rule.applies_to(&self.history))
+                .any(|rule| rule.entry.name == entry.name && !(rule.applies_to)(&self.history))
         };
         let possible =
             catalogue::all().filter(|entry| entry.clause.is_of_clusters() && !is_left_out(entry));
@@ -266,12 +235,10 @@ struct Draft {
 }
 
 impl Draft {
-    /// All that needs no index. The join has the survey of the pieces.
-    fn begin(subject: &Subject<'_>, fit: &Fit, asked: &Options, survey: Option<&Survey>) -> Self {
+    /// All that needs no index.
+    fn begin(subject: &Subject<'_>, fit: &Fit, asked: &Options) -> Self {
         let Subject { history, around, promises, options } = subject;
-        let surveyed = attempt(|| {
-            survey.map_or_else(|| Cow::Owned(Survey::of(history, around)), Cow::Borrowed)
-        });
+        let surveyed = attempt(|| Survey::of(history, around));
         let (panic, survey) =
             (surveyed.as_ref().map(drop).map_err(Clone::clone), surveyed.unwrap_or_default());
         let mut coverage = coverage::gate(history, &survey, around, options, fit.is_kafka());
@@ -302,13 +269,9 @@ impl Draft {
                 ..ContractReport::default()
             },
             files: FileAccount::all(&history.header),
-            counts: counts::with_open(history, survey.counts.clone()),
+            counts: survey.counts.clone(),
             availability: availability::measure(history, around, &Outages::default()),
-            ..Report::blank(
-                fit.model.as_str(),
-                survey.operations(history),
-                history.whole_len() as u64,
-            )
+            ..Report::blank(fit.model.as_str(), history.operations(), history.len() as u64)
         };
         if coverage.time_reversed {
             coverage
@@ -320,7 +283,7 @@ impl Draft {
             coverage.notes.extend(general::numbers_as_text(history));
             coverage.notes.extend(general::failed_unanswered(history));
         }
-        let progress = survey.progress_of_clients().across_pieces(history);
+        let progress = survey.progress_of_clients();
         Draft { report, coverage, progress, allowances: Allowances::default(), outage: None }
     }
 
@@ -334,24 +297,23 @@ impl Draft {
 
     fn judge_kafka(&mut self, ctx: &Context<'_>, extent: Extent<'_>, budget: &mut dyn Budget) {
         let search = || {
-            // The figures need these, and most histories leave this thread nothing else to do. Shards get their questions in order.
-            if ctx.history.share.is_none() {
-                let _ = attempt(|| ctx.outages());
-            }
+            // The figures need these, and most histories leave this thread nothing else to do.
+            let _ = attempt(|| ctx.outages());
             attempt(|| cycles::search(ctx, budget))
         };
-        let (cycles, shards) = par::join(
+        let (cycles, findings) = par::join(
             ctx.options.threads,
             || (!matches!(extent, Extent::Rules)).then(search),
-            || attempt(|| Vec::from_iter(ctx.gather(&FINDINGS))),
+            || attempt(|| judge::findings(ctx)),
         );
         let Draft { report, coverage, .. } = self;
-        let mut shards = coverage.noted("rules", shards).unwrap_or_default();
+        let Findings { of_rules, impossible } =
+            coverage.noted("rules", findings).unwrap_or_default();
         let superseded = coverage.guarded("compaction", || coverage::superseded(ctx)).flatten();
         superseded.into_iter().for_each(|why| coverage.waits_for(Need::CleanupPolicy, why));
         let unstated = coverage.guarded("starts", || coverage::unstated_start(ctx)).flatten();
         unstated.into_iter().for_each(|why| coverage.waits_for(Need::Start, why));
-        let are_rules_kept = Entries { ctx, report, coverage }.of_rules(&mut shards);
+        let are_rules_kept = Entries { ctx, report, coverage }.of_rules(of_rules);
         values::note_repeated(ctx, coverage);
         if ctx.history.has_deliveries()
             && let Some((told, open)) =
@@ -373,7 +335,7 @@ impl Draft {
         // A shrunk history is never valid.
         if coverage.reasons.is_empty() || (are_cycles_legal && ctx.history.is_shrunk()) {
             Entries { ctx, report, coverage }
-                .of_specification(shards, are_rules_kept && are_cycles_legal);
+                .of_specification(impossible, are_rules_kept && are_cycles_legal);
         }
     }
 
@@ -424,8 +386,7 @@ impl Draft {
                     key: ctx.key(key),
                     lag_ns: ns,
                 };
-                report.worst_realtime_lag =
-                    ctx.gather(&counts::LAG).fold(None, Lag::longer).map(told);
+                report.worst_realtime_lag = ctx.walk.lag.map(told);
             });
         }
         let omitted: u64 =

@@ -81,7 +81,7 @@ pub(crate) fn unknown_functions(history: &Recording<'_>, model: Model) -> Option
         first.get_or_insert(i);
         names.push(name);
     }
-    let (is_txn, first) = (*history.f(first?) == F::Txn, history.number(first?));
+    let (is_txn, first) = (*history.f(first?) == F::Txn, first?);
     // What fits no model counts as Kafka's.
     let fits_none = model == Model::Kafka && history.mops_len() == 0;
     if fits_none && names.iter().all(|name| name.trim_start_matches(':') == "read") {

@@ -59,9 +59,9 @@
 //! [`check`] hands histories that are not Kafka's to `perjury_objects`, and those of applications to `perjury_app_checker`.
 //! `perjury_render` turns a report into text and other formats.
 //!
-//! # Stages, streams and shrinking
-//! [`stages`] check a history from disk or on several machines. [`Stream`] takes a history event by event and reports definite violations at any
-//! time. [`shrink()`] reduces an invalid history to the operations that matter.
+//! # Streams and shrinking
+//! [`Stream`] takes a history event by event and reports definite violations at any time.
+//! [`shrink()`] reduces an invalid history to the operations that matter.
 //!
 //! # Purity
 //! No I/O, no clock, no randomness, no async. The same history produces the same bytes, whatever the number of threads.
@@ -70,7 +70,6 @@
 mod causes;
 mod check;
 mod cold;
-mod deprecated;
 mod details;
 mod exercised;
 mod facts;
@@ -86,17 +85,12 @@ mod par;
 mod rules;
 mod shrink;
 mod specified;
-pub mod stages;
 mod stream;
 
 use perjury_report::{catalogue, phrases, words};
 
 pub use catalogue::{GlossaryEntry, Rules, UnknownAnomaly, glossary};
 pub use check::{check, check_within, damaged_records};
-#[expect(deprecated, reason = "the paths of earlier releases")]
-pub use deprecated::shards::{Exchange, ExchangeError, check_shard};
-#[expect(deprecated, reason = "the paths of earlier releases")]
-pub use deprecated::{elle, linear, linearizable, slices};
 pub use exercised::exercised;
 pub use facts::dependencies::{KafkaOptions, find_kafka};
 pub use guesses::TIME_UNIT_UNKNOWN;

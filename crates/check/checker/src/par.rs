@@ -5,6 +5,7 @@
 
 use perjury_history::{History, KeyId};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 
 /// With fewer micro-operations per row than this, most of a pass over the rows is the same for all keys.
@@ -25,25 +26,25 @@ pub(crate) fn join<A, B: Send>(
     })
 }
 
-/// Calls `work(shard, shards)` for each of at most `threads` shards and interleaves what they return: item `i` of the result
-/// is item `i / shards` of shard `i % shards`. Each shard must return one item for every number below `len` that it owns.
-fn shards<T: Send>(
+/// Calls `work(part, count)` on each of at most `threads` threads and interleaves what they return: item `i` of the result
+/// is item `i / count` of part `i % count`. Each part must have one item for every number below `len` that it owns.
+fn interleaved<T: Send>(
     len: usize,
     threads: usize,
     work: impl Fn(usize, usize) -> Vec<T> + Sync,
 ) -> Vec<T> {
-    let shards = threads.clamp(1, len.max(1));
-    if shards == 1 {
+    let count = threads.clamp(1, len.max(1));
+    if count == 1 {
         return work(0, 1);
     }
     let work = &work;
     let parts: Vec<Vec<T>> = thread::scope(|scope| {
         let workers: Vec<_> =
-            (0..shards).map(|shard| scope.spawn(move || work(shard, shards))).collect();
+            (0..count).map(|part| scope.spawn(move || work(part, count))).collect();
         workers.into_iter().map(|w| w.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
     });
     let mut parts: Vec<_> = parts.into_iter().map(Vec::into_iter).collect();
-    (0..len).filter_map(|i| parts[i % shards].next()).collect()
+    (0..len).filter_map(|i| parts[i % count].next()).collect()
 }
 
 /// The keys that one thread works on.
@@ -79,8 +80,8 @@ pub(crate) fn by_key<T: Send + Default>(
 ) -> Vec<T> {
     let all: Vec<KeyId> =
         (0..).zip(wanted).filter(|(_, is)| **is).map(|(id, _)| KeyId(id)).collect();
-    let done = shards(all.len(), threads, |shard, shards| {
-        let ids: Vec<KeyId> = all.iter().copied().skip(shard).step_by(shards).collect();
+    let done = interleaved(all.len(), threads, |part, count| {
+        let ids: Vec<KeyId> = all.iter().copied().skip(part).step_by(count).collect();
         let mut places = vec![None; wanted.len()];
         (0..).zip(&ids).for_each(|(place, id)| places[id.index()] = Some(place));
         work(&Keys { ids, places })
@@ -91,7 +92,7 @@ pub(crate) fn by_key<T: Send + Default>(
 
 /// Calls `work` for every number below `len` on at most `threads` threads; the results are in order.
 pub(crate) fn map<T: Send>(len: usize, threads: usize, work: impl Fn(usize) -> T + Sync) -> Vec<T> {
-    shards(len, threads, |shard, shards| (shard..len).step_by(shards).map(&work).collect())
+    interleaved(len, threads, |part, count| (part..len).step_by(count).map(&work).collect())
 }
 
 /// Calls `work` for every item on at most `threads` threads.
@@ -116,4 +117,9 @@ pub(crate) fn attempt<T>(work: impl FnOnce() -> T) -> Result<T, String> {
         let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
         text.unwrap_or_else(|| "no message".into())
     })
+}
+
+/// Locks a mutex that an [`attempt`] may have poisoned. An analysis that panics leaves what these guard whole.
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

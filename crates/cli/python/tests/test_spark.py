@@ -49,9 +49,7 @@ def test_spark_gives_the_reports_of_one_machine(spark):
             with pytest.raises(perjury.InputError):
                 perjury.check(path.removeprefix("file:"))
         else:
-            on_spark = without_place(report)
-            assert on_spark == without_place(perjury.check(path.removeprefix("file:"))), path
-            assert on_spark == without_place(perjury.check(path.removeprefix("file:"), shards=3)), path
+            assert without_place(report) == without_place(perjury.check(path.removeprefix("file:"))), path
 
 
 def test_a_run_in_segments_has_one_report_in_memory_on_disk_and_on_spark(spark, tmp_path):
@@ -62,7 +60,7 @@ def test_a_run_in_segments_has_one_report_in_memory_on_disk_and_on_spark(spark, 
     subprocess.run([perjury.PROGRAM, "convert", tmp_path / "latest", whole], check=True)
     expected = without_place(perjury.check(whole))
     assert without_place(perjury.check(tmp_path / "latest", memory="64MiB")) == expected
-    assert without_place(perjury.spark.check(spark, f"{tmp_path}/latest", shards=2)) == expected
+    assert without_place(perjury.spark.check(spark, f"{tmp_path}/latest")) == expected
     # Not the links to it, nor the file next to it.
     assert [without_place(report) for report in perjury.spark.check_all(spark, str(tmp_path)).values()] == [expected]
 
@@ -88,28 +86,18 @@ def test_many_histories_have_one_report_in_memory_from_segments_and_on_spark(spa
         run = in_segments(whole, tmp_path / "store" / str(seed))
         expected[f"file:{run}"] = without_place(perjury.check(whole))
         assert without_place(perjury.check(run, memory="64MiB")) == expected[f"file:{run}"], seed
-        assert without_place(perjury.check(run, shards=3)) == expected[f"file:{run}"], seed
     reports = perjury.spark.check_all(spark, str(tmp_path / "store"))
     assert {run: without_place(report) for run, report in reports.items()} == expected
 
 
-def test_more_shards_than_cores_give_the_same_reports(spark, tmp_path, monkeypatch):
-    # No history may fall back on one task.
-    monkeypatch.delattr(perjury._tasks, "judge")
-    expected = {}
-    for seed in range(max(2, MANY // 50)):
-        whole = simulated(seed, tmp_path)
-        expected[f"file:{in_segments(whole, tmp_path / 'store' / str(seed))}"] = without_place(perjury.check(whole))
-    reports = perjury.spark.check_all(spark, str(tmp_path / "store"), shards=3)
-    assert {run: without_place(report) for run, report in reports.items()} == expected
-
-
-def test_a_partition_that_exceeds_the_memory_has_the_report_of_the_whole(spark, tmp_path, monkeypatch):
-    monkeypatch.setattr(perjury.spark, "_SHARD_BYTES", 0)
+def test_a_partition_that_exceeds_the_memory_has_the_report_of_the_whole(spark, tmp_path):
     run, options = tmp_path / "run", ["--keys=1", "--operations=40000", "--segments=6000", "--defect=phantom-read"]
     subprocess.run([perjury.PROGRAM, "generate", *options, "--out", run], check=True)
     report = perjury.spark.check(spark, str(run), memory="8MiB")
     assert without_place(report) == without_place(perjury.check(run))
+    # The limit reaches the task's program.
+    with pytest.raises(perjury.InputError, match="--memory .* is too little"):
+        perjury.spark.check(spark, str(run), memory="1MiB")
 
 
 def test_a_uri_with_a_host_is_read_by_spark_and_named_in_reports_and_errors(spark, tmp_path):
@@ -117,8 +105,8 @@ def test_a_uri_with_a_host_is_read_by_spark_and_named_in_reports_and_errors(spar
     spark.conf.set("fs.viewfs.mounttable.lake.link./runs", tmp_path.as_uri())
     whole = simulated(0, tmp_path)
     expected, run = without_place(perjury.check(whole)), in_segments(whole, tmp_path / "run")
-    for name, file, shards in [("whole.jsonl", "whole.jsonl", 1), ("run", "run/history.parquet", 2)]:
-        report = perjury.spark.check(spark, f"viewfs://lake/runs/{name}", shards=shards)
+    for name, file in [("whole.jsonl", "whole.jsonl"), ("run", "run/history.parquet")]:
+        report = perjury.spark.check(spark, f"viewfs://lake/runs/{name}")
         assert report.data["path"] == f"viewfs://lake/runs/{file}"
         assert without_place(report) == expected
     (run / "segments/000001.parquet").write_bytes(b"PAR1")
@@ -132,12 +120,12 @@ def test_a_segment_that_is_damaged_or_missing_is_named(spark, tmp_path):
     for harm in [lambda: segment.write_bytes(b"PAR1"), segment.unlink]:
         harm()
         with pytest.raises(perjury.InputError, match="000001.parquet"):
-            perjury.spark.check(spark, str(run), shards=2)
+            perjury.spark.check(spark, str(run))
 
 
 def test_the_command_line_checks_on_spark():
     check = [Path(sys.executable).with_name("perjury"), "check", LOST]
-    on_spark = subprocess.run([*check, "--spark", "local[2]", "--shards", "2"], capture_output=True)
+    on_spark = subprocess.run([*check, "--spark", "local[2]"], capture_output=True)
     here = subprocess.run(check, capture_output=True)
     assert (on_spark.returncode, on_spark.stdout) == (1, here.stdout), on_spark.stderr.decode()
 

@@ -60,13 +60,13 @@ def upload(run, endpoint):
 
 
 def busy_executor():
-    """An executor of this test that is checking a shard, if there is one."""
+    """An executor of this test that is checking a history, if there is one."""
     import psutil
 
     for process in psutil.Process().children(recursive=True):
         # A process that has ended must not hide the others: Spark may leave a zombie for as long as it runs.
         with suppress(psutil.Error, StopIteration):
-            if "--stage=examine" in process.cmdline():
+            if "--local-copy" in process.cmdline():
                 return next(one.pid for one in process.parents() if "CoarseGrainedExecutorBackend" in " ".join(one.cmdline()))
     return None
 
@@ -77,7 +77,7 @@ def test_an_executor_that_is_killed_changes_nothing(spark, endpoint, tmp_path):
     upload(tmp_path / "run", endpoint)
     expected, killed = perjury.check(tmp_path / "run"), None
     with ThreadPoolExecutor() as pool:
-        checking = pool.submit(perjury.spark.check, spark, "s3a://runs/run", shards=8)
+        checking = pool.submit(perjury.spark.check, spark, "s3a://runs/run")
         while not (killed or checking.done()):
             if killed := busy_executor():
                 os.kill(killed, signal.SIGKILL)

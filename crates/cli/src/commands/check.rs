@@ -6,11 +6,10 @@
 
 mod keep;
 
-use crate::disk::{self, Means};
 use crate::exit::usage;
 use crate::fail_on::FailOn;
 use crate::known::KnownArgs;
-use crate::memory::MemoryArgs;
+use crate::memory::{self, MemoryArgs};
 use crate::out_file::OutFile;
 use crate::output::{self, About, Output};
 use crate::reading::{ReadingArgs, SidesArgs};
@@ -21,7 +20,6 @@ use chrono::FixedOffset;
 use keep::{Kept, keep, not_kept};
 use nix::sys::resource::{Resource, setrlimit};
 use perjury_checker::{Options, Report, TIME_UNIT_UNKNOWN, damaged_records};
-use perjury_formats::Pieces;
 use perjury_history::formats::Reading;
 use perjury_history::{Claim, Header, History};
 use perjury_privacy::Audience;
@@ -29,7 +27,6 @@ use perjury_run::{
     CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
 };
 use perjury_store::{RunDir, Subject};
-use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
@@ -57,7 +54,7 @@ pub(crate) struct Args {
     /// Log file that an Apache Kafka broker wrote during the run. Perjury uses it to prove the causes of anomalies. Repeatable.
     ///
     /// Give server.log and state-change.log of each broker. If a file does not name its broker, put ID= before the path.
-    #[arg(long, value_name = "[ID=]FILE", conflicts_with_all = ["save", "spark", "exchange"])]
+    #[arg(long, value_name = "[ID=]FILE", conflicts_with_all = ["save", "spark"])]
     broker_log: Vec<String>,
     /// Time zone of the brokers' logs, such as +02:00.
     #[arg(
@@ -82,7 +79,7 @@ pub(crate) struct Args {
     #[arg(long, conflicts_with = "output")]
     explain: bool,
     /// Write every lost or duplicated record to this file, as CSV.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["spark", "shards", "stage", "exchange"])]
+    #[arg(long, value_name = "FILE", conflicts_with = "spark")]
     csv: Option<PathBuf>,
     /// Also write the report into the run directory, so that the web pages can show it.
     #[arg(long)]
@@ -99,18 +96,9 @@ pub(crate) struct Args {
     /// Files that the check writes are limited to twice this size.
     #[arg(long, value_name = "MIB", hide = true)]
     memory_max: Option<u64>,
-    /// Check on Apache Spark, such as spark://HOST:7077 or local[4]. PATH is then a Spark path, such as s3a://bucket/run.
+    /// Check in one task on Apache Spark, such as spark://HOST:7077 or local[4]. PATH is then a Spark path, such as s3a://bucket/run.
     #[arg(long, value_name = "MASTER", conflicts_with_all = ["save", "keep"])]
     spark: Option<String>,
-    /// Split the topic-partitions into at most this many shards, which are checked from disk or as Spark tasks [default: as many as --memory needs].
-    #[arg(long, conflicts_with_all = ["explain", "keep", "broker_log", "sent", "received"])]
-    shards: Option<NonZeroU32>,
-    /// Do one task of a check on Spark.
-    #[arg(long, hide = true, conflicts_with_all = ["save", "keep", "explain", "sent", "received"])]
-    stage: Option<spark::Stage>,
-    /// Treat the history as one shard, and communicate with the other shards over stdout and stdin.
-    #[arg(long, hide = true, conflicts_with_all = ["save", "keep", "explain"])]
-    exchange: bool,
     /// PATH is on this machine even if it reads as a URL: a Spark task keeps its copy under the name of the original.
     #[arg(long, hide = true, conflicts_with = "keep")]
     local_copy: bool,
@@ -252,9 +240,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let began = Instant::now();
     let budgets = args.budget.iter().map(|pair| format!("--budget={pair}"));
     let mut check_config = args.check_config.check_config(budgets)?;
-    // With --memory the command may begin again, and would then find a pipe empty.
-    let is_read_last = args.memory.bytes().is_some() && args.known.is_pipe();
-    let known = (!is_read_last).then(|| args.known.read()).transpose()?;
+    let known = args.known.read()?;
     if args.spark.is_some() {
         return Err(spark::submit(&args.paths));
     }
@@ -265,48 +251,27 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         perjury_platform::memory::limit(bytes)
             .and_then(|()| Ok(setrlimit(Resource::RLIMIT_FSIZE, on_disk, on_disk)?))
             .map_err(|e| usage(format!("--memory-max {mib}: cannot set the limit: {e}")))?;
+    } else if !args.memory.is_given() {
+        memory::advise_when_short();
     }
     let mut reading = args.reading.reading(&check_config.options_for(&Header::default()));
     reading.threads = args.check_config.threads.unwrap_or(reading.threads);
     let given = [&args.paths[..], &args.sides.sent, &args.sides.received].concat();
     reading.named = given.iter().map(|path| path.display().to_string()).collect();
-    let means =
-        Means { memory: args.memory.bytes(), shards: args.shards, threads: reading.threads };
-    let checked = if let Some(stage) = args.stage {
-        let pieces =
-            (stage != spark::Stage::Join).then(|| Pieces::at(&given[0], &reading)).flatten();
-        let Some((report, header)) =
-            args.memory.within(|| stage.run(pieces, &check_config, means))?
-        else {
-            return Ok(ExitCode::SUCCESS);
-        };
-        admit(&header, &reading)?;
-        note_options(&header);
-        Checked {
-            report,
-            header,
-            given: given[0].clone(),
-            path: given[0].clone(),
-            read: began,
-            checked: Instant::now(),
-            unkept: None,
-            rows: None,
-        }
-    } else if let Some(checked) = in_shards(args, &reading, (&check_config, means), quiet)? {
-        checked
-    } else {
-        whole(args, (&given, &reading), &mut check_config, quiet)?
-    };
-    let Checked { report, header, given, path, read, checked, unkept, rows } = checked;
+    let Checked { report, history, given, path, read, checked, unkept } =
+        read_and_check(args, (&given, &reading), &mut check_config, quiet)?;
     let timings = serde_json::json!({"read_ms": (read - began).as_millis(), "check_ms": (checked - read).as_millis()});
     let check: &dyn Fn(&History) -> Report = &|history| check_config.check(history);
     let audience = if args.include_private { Audience::Trusted } else { Audience::Public };
-    let rows = rows.map(|history| (history, check));
-    let about = About { path: &path, header: Some(&header), rows, audience };
+    let about = About {
+        path: &path,
+        header: Some(&history.header),
+        rows: Some((history, check)),
+        audience,
+    };
     output::print(args.output, &report, about, &next(args, &given, &check_config), timings)?;
     unkept.map_or(Ok(()), Err)?;
-    let known = known.map_or_else(|| args.known.read(), Ok)?;
-    Ok(args.fail_on.code(&report, &known, &subject(&header, &given)))
+    Ok(args.fail_on.code(&report, &known, &subject(&history.header, &given)))
 }
 
 fn subject(header: &Header, path: &Path) -> Subject {
@@ -317,7 +282,7 @@ fn subject(header: &Header, path: &Path) -> Subject {
 /// A history that has been checked.
 struct Checked {
     report: Report,
-    header: Header,
+    history: &'static History,
     /// The path that was given or made for it, and the file that holds it.
     given: PathBuf,
     path: PathBuf,
@@ -326,62 +291,10 @@ struct Checked {
     checked: Instant,
     /// Why `--keep` failed.
     unkept: Option<anyhow::Error>,
-    /// The history, if all of it was read at once.
-    rows: Option<&'static History>,
 }
 
-/// Checks a few topic-partitions at a time, if that is called for and possible.
-fn in_shards(
-    args: &Args,
-    reading: &Reading,
-    (config, means): (&CheckConfig, Means),
-    quiet: bool,
-) -> Result<Option<Checked>> {
-    let needs_events = args.explain
-        || args.output.is_export() && !args.include_private
-        || args.csv.is_some()
-        || args.keep.is_some()
-        || args.exchange
-        || !args.broker_log.is_empty();
-    let is_asked = !needs_events && (means.memory.is_some() || means.shards.is_some());
-    let pieces = match (&args.paths[..], &args.sides.sent[..]) {
-        ([path], []) if is_asked => Pieces::at(path, reading),
-        _ => None,
-    };
-    let Some(pieces) = pieces.filter(|pieces| means.call_for_shards(pieces)) else {
-        if means.shards.is_some() && !quiet {
-            output::to_stderr(
-                "note    --shards divides only a plain local file or run directory in Perjury's JSONL or Parquet",
-            );
-        }
-        return Ok(None);
-    };
-    if crate::memory::has_begun_again() {
-        return Ok(None);
-    }
-    let run = args.save.then(|| to_save(&args.paths[0])).transpose()?;
-    let checked = args.memory.within(|| {
-        let file = perjury_platform::spill::file_in(&perjury_platform::spill::folder())
-            .map_err(|error| usage(error.to_string()))?;
-        let Some(projected) = disk::project(&pieces, file, (config, means), quiet)? else {
-            return args.memory.begin_again().map(|()| None);
-        };
-        let (header, read) = (projected.header().clone(), Instant::now());
-        admit(&header, reading)?;
-        let report = projected.check(config, quiet)?;
-        let checked = Instant::now();
-        note_options(&header);
-        let (given, path) = (args.paths[0].clone(), pieces.path);
-        Ok(Some(Checked { report, header, given, path, read, checked, unkept: None, rows: None }))
-    })?;
-    if let Some((run, checked)) = run.as_ref().zip(checked.as_ref()) {
-        progress::during("saving", quiet, || save(run, 0, &checked.report))?;
-    }
-    Ok(checked)
-}
-
-/// Reads all of the history, checks it, and does what else needs its events.
-fn whole(
+/// Reads the history, checks it, and does what else needs its events.
+fn read_and_check(
     args: &Args,
     (given, reading): (&[PathBuf], &Reading),
     check_config: &mut CheckConfig,
@@ -416,13 +329,9 @@ fn whole(
         check_config.options.threads = reading.threads.min(1 + more.div_ceil(EVENTS_A_THREAD));
     }
     let read = Instant::now();
-    let mut report = if args.exchange {
-        crate::deprecated::shards::exchange(&history, check_config)?
-    } else {
-        progress::during(&format!("checking {} events", history.len()), quiet, || {
-            check_config.check(&history)
-        })
-    };
+    let mut report = progress::during(&format!("checking {} events", history.len()), quiet, || {
+        check_config.check(&history)
+    });
     let checked = Instant::now();
     if let Some(open) = report.reason_details.iter().find(|one| one.code == TIME_UNIT_UNKNOWN) {
         if kept.is_some() {
@@ -449,10 +358,9 @@ fn whole(
         output::explain(&report, &history)?;
     }
     report.number_from(history.first());
-    let header = history.header.clone();
     // The process exits soon, which is quicker than freeing every record, especially on disk.
-    let rows = Some(&*Box::leak(Box::new(history)));
-    Ok(Checked { report, header, given: paths[0].clone(), path, read, checked, unkept, rows })
+    let history = &*Box::leak(Box::new(history));
+    Ok(Checked { report, history, given: paths[0].clone(), path, read, checked, unkept })
 }
 
 /// Refuses a history that contradicts the options.

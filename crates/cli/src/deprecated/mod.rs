@@ -1,7 +1,5 @@
 //! Deprecated options. An option's former name is its hidden `alias`; a `visible_alias` is a name that stays.
 
-pub(crate) mod shards;
-
 use crate::output;
 use clap::{ArgMatches, Command};
 use std::ffi::OsString;

@@ -47,7 +47,6 @@ mod secured;
 mod segments;
 mod serve;
 mod settings;
-mod shards;
 mod share;
 mod shrink;
 mod stores;

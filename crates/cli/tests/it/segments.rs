@@ -70,7 +70,7 @@ fn a_run_without_room_for_its_check_keeps_its_history_and_says_how_to_go_on() {
 
     let dir = latest(store.path());
     assert!(!dir.join("report.json").exists());
-    let expected = report(&dir, &["--save", "--shards=2"]);
+    let expected = report(&dir, &["--save", "--memory=64MiB"]);
     let saved: Value =
         serde_json::from_slice(&std::fs::read(dir.join("report.json")).unwrap()).unwrap();
     assert_eq!(saved, expected);

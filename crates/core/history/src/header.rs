@@ -1,6 +1,5 @@
 //! The first line of a native history.
 
-use crate::columns::Shard;
 use crate::config::Configuration;
 use crate::parts::Part;
 use serde::{Deserialize, Serialize};
@@ -63,9 +62,6 @@ pub struct Header {
     /// Which part of a longer history this is; absent in a whole one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part: Option<Part>,
-    /// Which shard of a history this is; absent if it has the records of all topic-partitions.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub shard: Option<Shard>,
     /// Fields that this version does not know.
     #[serde(flatten)]
     pub other: serde_json::Map<String, serde_json::Value>,
@@ -87,7 +83,6 @@ impl Default for Header {
             cluster: serde_json::Value::Null,
             versions: serde_json::Map::new(),
             part: None,
-            shard: None,
             other: serde_json::Map::new(),
         }
     }

@@ -59,7 +59,7 @@ mod weight;
 pub use claims::{Claim, ClaimSource, Claims, UnknownClaim};
 pub use columns::{
     Extra, ExtraId, FunctionId, Heads, History, HistoryBuilder, MopRef, NO_TIME, PROCESS_MAX,
-    Place, PollRef, ProcessCode, RecordsRef, Row, SetAside, Shard,
+    Place, PollRef, ProcessCode, RecordsRef, Row,
 };
 pub use config::{Acks, Configuration, IsolationLevel, SettingError, SubVia};
 pub use errors::ErrorMeaning;

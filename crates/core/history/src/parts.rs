@@ -100,7 +100,7 @@ impl Parts {
     /// Two runs use the same offsets for different values: combined, they would show false violations on a correct cluster.
     fn is_of_same_run(&self, other: &Header) -> bool {
         let own = &self.builder.so_far().header;
-        (&own.started, own.seed, own.shard) == (&other.started, other.seed, other.shard)
+        (&own.started, own.seed) == (&other.started, other.seed)
     }
 
     /// Returns the joined history. It is itself a part if earlier or later parts are missing.

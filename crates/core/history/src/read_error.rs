@@ -81,7 +81,7 @@ pub enum ReadErrorKind {
         /// The index of the part's first event.
         found: u64,
     },
-    /// A part of a history has a different start, seed or shard from the earlier parts.
+    /// A part of a history has a different start or seed from the earlier parts.
     #[error("this part belongs to a different history than the files before it")]
     ForeignPart,
     /// Time went backwards.

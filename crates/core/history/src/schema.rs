@@ -107,11 +107,6 @@ fn header() -> Value {
                 "required": ["number"],
                 "properties": {"number": count, "first": count, "bytes": count, "goes_on": {"type": "boolean"}},
             },
-            "shard": {
-                "type": ["object", "null"],
-                "required": ["number", "of"],
-                "properties": {"number": count, "of": {"type": "integer", "minimum": 1}},
-            },
         },
         // A newer minor version may have more claims.
         "if": {"properties": {"format": {"const": FORMAT}}},

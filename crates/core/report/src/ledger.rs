@@ -84,7 +84,7 @@ impl OffsetRanges {
 }
 
 /// Offsets while they are collected, in any order. Those that arrive in order take no room.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 pub struct Spans(pub Vec<[i64; 2]>);
 
 impl Spans {

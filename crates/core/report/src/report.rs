@@ -569,16 +569,11 @@ impl Report {
     /// Renumbers the events of a report on a part of a history to match the whole history. `first` is the index of the part's first
     /// event. Event indices then differ from row numbers.
     pub fn number_from(&mut self, first: u64) {
-        self.renumber(|op| op + first);
-    }
-
-    /// Gives each event that the report refers to another number.
-    pub fn renumber(&mut self, number: impl Fn(u64) -> u64) {
         let examples = self.anomalies.values_mut().flat_map(|a| &mut a.examples);
         let shown = self.story.iter_mut().map(|sentence| &mut sentence.ops);
         let ops = examples.map(|example| &mut example.ops).chain(shown).flatten();
         let links = self.findings.iter_mut().flat_map(|finding| &mut finding.chain);
-        ops.chain(links.filter_map(|link| link.op.as_mut())).for_each(|op| *op = number(*op));
+        ops.chain(links.filter_map(|link| link.op.as_mut())).for_each(|op| *op += first);
     }
 
     /// The anomalies, violations first. Within one judgement the anomaly of the first finding leads, and the others follow in the order

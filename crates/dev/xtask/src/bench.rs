@@ -2,7 +2,7 @@
 //! the list of runs takes; what recording costs; whether memory grows; whether time grows linearly.
 
 use crate::process::{cargo, command, run as step, target};
-use crate::{growth, shards, sides, soak};
+use crate::{growth, sides, soak};
 use anyhow::{Context, Result};
 use std::path::{Path, PathBuf};
 
@@ -33,13 +33,10 @@ pub(crate) struct Args {
     /// Instead, measure what ten times the input costs, for these shapes of history or for all. It fails above 15 times the CPU time.
     #[arg(long, value_name = "SHAPE", group = "of_program", num_args = 0.., conflicts_with_all = ["sizes", "quick", "index", "recorder", "soak"])]
     growth: Option<Vec<String>>,
-    /// Instead, measure the tasks of a check in shards, for a history of this many operations.
-    #[arg(long, value_name = "OPERATIONS", group = "of_program", num_args = 0..=1, default_missing_value = "8000000", conflicts_with_all = ["sizes", "quick", "index", "recorder", "soak"])]
-    shards: Option<u64>,
     /// Instead, compare two plain lists of this many ids, and the same with sort and comm.
     #[arg(long, value_name = "IDS", group = "of_program", num_args = 0..=1, default_missing_value = "1000000", conflicts_with_all = ["sizes", "quick", "index", "recorder", "soak"])]
     sides: Option<u64>,
-    /// With --growth, --shards or --sides: measure this program instead of a new release build.
+    /// With --growth or --sides: measure this program instead of a new release build.
     #[arg(long, requires = "of_program")]
     program: Option<PathBuf>,
 }
@@ -60,9 +57,6 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
     if let Some(shapes) = &args.growth {
         return growth::run(shapes, args.program.as_deref());
-    }
-    if let Some(operations) = args.shards {
-        return shards::run(operations, &program(args.program.as_deref())?);
     }
     if let Some(ids) = args.sides {
         return sides::run(ids, &program(args.program.as_deref())?);

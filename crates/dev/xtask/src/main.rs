@@ -25,7 +25,6 @@ mod purity;
 mod python;
 mod record;
 mod release;
-mod shards;
 mod sides;
 mod soak;
 mod test;

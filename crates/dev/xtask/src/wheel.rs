@@ -34,7 +34,7 @@ pub(crate) fn test(bin: &Path) -> Result<()> {
     // Also lists the skipped tests, with reasons.
     tests
         .args(["-rs", "--durations=5", "-p", "no:cacheprovider", "--doctest-glob=*.md"])
-        .args(["-k", "not test_spark.py or more_shards_than_cores or nothing_is_kept"])
+        .args(["-k", "not test_spark.py or many_histories_have_one_report or nothing_is_kept"])
         .current_dir(root().join(PACKAGE));
     tests.env("SPARK_SUBMIT_OPTS", BRIEF_JVM).env("SPARK_LAUNCHER_OPTS", BRIEF_JVM);
     // Otherwise each of Spark's processes would compile pandas and the standard library anew.

@@ -6,12 +6,10 @@
 
 mod archive;
 pub mod parquet;
-mod pieces;
 mod segments;
 mod unpack;
 
 pub use archive::{MEMBERS_MAX, open_zip};
-pub use pieces::Pieces;
 pub use segments::{cores, join_segments, read_run, read_segment};
 
 use perjury_history::formats::{self, Format, Id, Reading};

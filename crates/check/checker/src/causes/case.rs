@@ -7,26 +7,19 @@ use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::Link;
-use crate::observations::{FIGURES, LEADER_EPOCH, Message, Op, Renumber, writes_count};
+use crate::observations::{FIGURES, LEADER_EPOCH, Op, writes_count};
 use crate::report::Example;
 use crate::rules::Rule;
 use perjury_history::{KeyId, Scalar};
 use perjury_model::log::PartitionLog;
 use perjury_model::stored::StoredRecord;
 use perjury_model::{Answer, Period};
-use serde::{Deserialize, Serialize};
 
-/// A case in the form in which it passes between shards.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+/// A case as its example shows it, with the anomaly that it belongs to.
+#[derive(Debug, Clone)]
 pub(super) struct SampledCase {
     pub(super) sought: Sought,
     pub(super) example: Example,
-}
-
-impl Message for SampledCase {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        self.example.renumber(with);
-    }
 }
 
 /// A record in the index.

@@ -1,14 +1,12 @@
 //! The steps of a causal chain, each with the event that shows it.
 
 use super::faults::{self, seen_from};
-use crate::cold::{Gather, Order};
+use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::questions::Question;
 use crate::finding::{Lane, Link, Span, Step};
 use crate::observations::FaultPhrases;
 use crate::observations::{Ends, FIGURES, LEADER_EPOCH, Op, is_client};
-use crate::observations::{Message, Row, locked};
 use crate::report::Example;
 use crate::words;
 use perjury_history::note::{ClusterNote, Observation};
@@ -108,7 +106,7 @@ pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
     rows(example).map(|row| of_row(ctx, example, row, None)).collect()
 }
 
-/// The same, with what each did with the example's record. Only the shard that has the topic-partition knows that.
+/// The same, with what each did with the example's record.
 pub(super) fn of_case(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
     let known = |row| with_record(ctx, example, row).or_else(|| with_start(ctx, example, row));
     rows(example).map(|row| of_row(ctx, example, row, known(row))).collect()
@@ -136,9 +134,7 @@ pub(super) fn of_row(
     };
     let name = example.key.as_deref().unwrap_or_default();
     let plain = || {
-        let described = locked(&ctx.described).get(&row).cloned();
-        let done = match (described.unwrap_or_else(|| done(&by_key(ctx, row))), ctx.history.op(row))
-        {
+        let done = match (done(ctx, row), ctx.history.op(row)) {
             (done, _) if done != NOTHING => done,
             (_, Op::Poll) => "received nothing".to_owned(),
             (_, Op::OffsetsForTimes) => "asked for the offset of a time".to_owned(),
@@ -254,56 +250,16 @@ fn rows(example: &Example) -> impl Iterator<Item = usize> {
     example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).take(6)
 }
 
-/// What some operations did in all shards, as phrases.
-pub(super) type Described = Vec<(Row, String)>;
-
-impl Message for ByKey {}
-
-pub(super) const DEEDS: Question<Vec<Row>, Vec<ByKey>> =
-    Question::new("deeds", |ctx, rows| rows.iter().map(|row| by_key(ctx, row.0)).collect());
-
-/// Asks the shards what the operations of these examples did.
-pub(super) fn describe<'e>(ctx: &Context<'_>, examples: impl Iterator<Item = &'e Example>) {
-    if ctx.history.share.is_none() {
-        return;
-    }
-    let rows: BTreeSet<usize> = examples.flat_map(rows).gather();
-    let shards = rows.iter().flat_map(|row| ctx.history.shards_at(*row));
-    let mut all = vec![ByKey::default(); rows.len()];
-    for of_shard in ctx.ask(shards, &DEEDS, rows.iter().copied().map(Row).collect()) {
-        all.iter_mut()
-            .flatten()
-            .zip(of_shard.into_iter().flatten())
-            .for_each(|(all, one)| all.extend(one));
-    }
-    locked(&ctx.described).extend(rows.into_iter().zip(all.iter().map(done)));
-}
-
-/// What [`describe`] has found, for a shard to [`learn`].
-pub(super) fn described(ctx: &Context<'_>) -> Described {
-    locked(&ctx.described).iter().map(|(row, done)| (Row(*row), done.clone())).collect()
-}
-
-pub(super) fn learn(ctx: &Context<'_>, described: &Described) {
-    locked(&ctx.described).extend(described.iter().map(|(row, done)| (row.0, done.clone())));
-}
-
-/// What an operation sent and received, as text, by topic-partition.
-type ByKey = [BTreeMap<String, String>; 2];
-
-fn by_key(ctx: &Context<'_>, row: usize) -> ByKey {
+/// What an operation did, as a phrase: "sent 3 records to orders-0 and received offsets 20–31 of orders-2".
+fn done(ctx: &Context<'_>, row: usize) -> String {
     let name = |key| ctx.history.key(key).to_string();
     let mut sent: BTreeMap<String, u64> = BTreeMap::new();
     let mut read: BTreeMap<String, Vec<i64>> = BTreeMap::new();
     for mop in ctx.history.mops(row) {
         match mop {
-            MopRef::Send { key, .. } if ctx.index.owns(key) => {
-                *sent.entry(name(key)).or_default() += 1
-            }
+            MopRef::Send { key, .. } => *sent.entry(name(key)).or_default() += 1,
             MopRef::Poll(Some(poll)) => {
-                for records in
-                    poll.groups().filter(|one| !one.is_empty() && ctx.index.owns(one.key))
-                {
+                for records in poll.groups().filter(|one| !one.is_empty()) {
                     let offsets = (0..records.len()).filter_map(|i| records.offset(i));
                     read.entry(name(records.key)).or_default().extend(offsets);
                 }
@@ -311,30 +267,23 @@ fn by_key(ctx: &Context<'_>, row: usize) -> ByKey {
             _ => {}
         }
     }
-    let sends = sent.into_iter().map(|(key, n)| {
-        let words = format!("{} to {key}", words::counted(n, "record", "records"));
-        (key, words)
-    });
+    let sends = sent
+        .into_iter()
+        .map(|(key, n)| format!("{} to {key}", words::counted(n, "record", "records")));
     let reads = read.into_iter().map(|(key, mut offsets)| {
         offsets.sort_unstable();
-        let words = if offsets.is_empty() {
+        if offsets.is_empty() {
             format!("records of {key}")
         } else {
             format!("{} of {key}", words::offsets(&offsets, 3))
-        };
-        (key, words)
+        }
     });
-    [sends.collect(), reads.collect()]
-}
-
-/// What an operation did, as a phrase: "sent 3 records to orders-0 and received offsets 20–31 of orders-2".
-fn done(keys: &ByKey) -> String {
-    let to_link = ["sent", "received"].into_iter().zip(keys).filter(|(_, all)| !all.is_empty());
-    let to_link: Vec<String> = to_link
-        .map(|(verb, all)| {
-            format!("{verb} {}", words::list_some(&Vec::from_iter(all.values()), KEYS_MAX))
-        })
-        .collect();
+    let to_link: Vec<String> =
+        [("sent", Vec::from_iter(sends)), ("received", Vec::from_iter(reads))]
+            .into_iter()
+            .filter(|(_, all)| !all.is_empty())
+            .map(|(verb, all)| format!("{verb} {}", words::list_some(&all, KEYS_MAX)))
+            .collect();
     words::list(&to_link)
 }
 

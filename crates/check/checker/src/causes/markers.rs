@@ -18,7 +18,8 @@ use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
 use crate::names::{self, cause};
-use crate::observations::{Init, Op, locked, period};
+use crate::observations::{Init, Op, period};
+use crate::par::locked;
 use perjury_history::{KeyId, Kind, Process};
 use perjury_model::transactions::{Ending, LateRequest, Transaction};
 use perjury_model::{Answer, Period};
@@ -63,7 +64,7 @@ impl<'c> Part<'c> {
     }
 
     fn reach(&self) -> Reach {
-        Reach::transaction(self.ctx, self.damage, self.whole.row)
+        Reach::Transaction { damage: self.damage, writer: self.whole.row }
     }
 
     /// What was read of an aborted transaction while it was open is missing afterwards.
@@ -367,7 +368,7 @@ pub(super) fn possibly_unfenced(
 ) -> Option<PossibleCause> {
     let record = case.record?;
     let row = ctx.index.key(record.key).writer(record.slot).filter(|row| shares_id(ctx, *row))?;
-    let reach = Reach::transaction(ctx, Damage::Misplaced, row);
+    let reach = Reach::Transaction { damage: Damage::Misplaced, writer: row };
     Some(PossibleCause::new(cause::OLD_PRODUCER_ACCEPTED).reaching([reach]).undermining())
 }
 
@@ -386,16 +387,13 @@ pub(super) fn not_fenced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
     }
     let (key, chain) = (case.partition.to_owned(), case.steps_with_record(ctx));
     let proof = Proof::new(cause::OLD_PRODUCER_ACCEPTED, why.to_owned(), key, chain);
-    Some(proof.reaching(Damage::ALL.map(|damage| Reach::transaction(ctx, damage, row))))
+    Some(proof.reaching(Damage::ALL.map(|damage| Reach::Transaction { damage, writer: row })))
 }
 
 /// The write of a producer that was replaced belongs to that cause if another such write proves it.
-pub(super) fn possibly_not_fenced(
-    ctx: &Context<'_>,
-    case: &CaseToExplain<'_>,
-) -> Option<PossibleCause> {
+pub(super) fn possibly_not_fenced(case: &CaseToExplain<'_>) -> Option<PossibleCause> {
     let row = *case.rows.get(1)?;
-    let reach = Damage::ALL.map(|damage| Reach::transaction(ctx, damage, row));
+    let reach = Damage::ALL.map(|damage| Reach::Transaction { damage, writer: row });
     Some(PossibleCause::new(cause::OLD_PRODUCER_ACCEPTED).reaching(reach).undermining())
 }
 

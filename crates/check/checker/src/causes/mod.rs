@@ -40,25 +40,21 @@ use crate::catalogue::brief;
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::questions::Answerable;
 use crate::facts::reach::Reach;
 use crate::finding::{Finding, Link};
 use crate::names;
 use crate::observations::Op;
-use crate::observations::{Message, Renumber};
 use crate::report::{Anomaly, Judgement, Report};
 use perjury_history::{KeyId, Scalar};
 use perjury_report::catalogue::published::Published;
 use perjury_report::harm::{FINDING, HARM};
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;
 
 /// The result of a proof.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone)]
 struct Proof {
     /// The mechanism's name.
-    #[serde(deserialize_with = "brief::known")]
     cause: brief::Cause,
     /// The mechanism in this case, as a sentence.
     why: String,
@@ -68,7 +64,6 @@ struct Proof {
     /// The position of the example that it is about, among those of its anomaly.
     example: Option<usize>,
     /// The other cases that it explains.
-    #[serde(skip)]
     reach: Vec<Reach>,
 }
 
@@ -98,11 +93,10 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Causes {
     );
     // A torn transaction also loses records, and says more than they do.
     sought.order_by_key(|one| (!one.is_violation, one.anomaly != names::TORN_TRANSACTION));
-    let Some(mut groups) =
-        (!sought.is_empty()).then(|| sorting::groups(ctx, report, &sought)).flatten()
-    else {
+    if sought.is_empty() {
         return Causes::default();
-    };
+    }
+    let mut groups = sorting::groups(ctx, report, &sought);
     for Group { signature, leading, parts, .. } in &mut groups {
         parts.order_by_key(|(name, cases)| {
             let own = leading.iter().position(|one| one == name).unwrap_or(leading.len());
@@ -119,17 +113,9 @@ pub(crate) fn find(ctx: &Context<'_>, report: &Report) -> Causes {
             .min()
     });
     let sampled_cases = Vec::from_iter(groups.iter().map(cases_to_show));
-    let leading = groups.iter().filter_map(|group| group.parts.first()?.1.examples.first());
-    chain::describe(ctx, leading.chain(sampled_cases.iter().flatten().map(|one| &one.example)));
-    if ctx.is_waiting() {
-        return Causes::default();
-    }
-    let mut proofs = provers::shown(ctx, sampled_cases.concat()).into_iter();
-    if ctx.is_waiting() {
-        return Causes::default();
-    }
+    let seen = provers::observe(ctx, sampled_cases.iter().flatten());
     let told = groups.into_iter().zip(sampled_cases).filter_map(|(mut group, sampled_cases)| {
-        let own = Vec::from_iter(proofs.by_ref().take(sampled_cases.len()));
+        let own = Vec::from_iter(sampled_cases.iter().map(|one| provers::prove(ctx, &seen, one)));
         Some((finding(ctx, &mut group, own)?, group))
     });
     Causes(told.collect())
@@ -258,24 +244,6 @@ pub(crate) fn unexamined(report: &Report) -> Vec<Finding> {
         .map(|(name, cases)| unproved(name, cases))
         .collect()
 }
-
-impl Message for Proof {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        self.chain.renumber(with);
-    }
-}
-
-/// What the join asks the shards about causes.
-pub(crate) const QUESTIONS: [&dyn Answerable; 8] = [
-    &chain::DEEDS,
-    &search::EVIDENCE,
-    &sorting::SORTED,
-    &provers::PROOFS,
-    &reads::SKIPS,
-    &diagram::TRANSACTION,
-    &diagram::PARTS,
-    &diagram::DRAWN,
-];
 
 /// Writes a finding from the `proofs` of its [`cases_to_show`]. The example that it shows becomes its first, so that the story and the
 /// proof are about the same case.

@@ -3,12 +3,11 @@
 use super::case::{CaseToExplain, SampledCase};
 use super::search::Sought;
 use super::{
-    Proof, answers, chain, clients, compaction, copies, groups, leaders, loss, markers, party,
-    reads, responses, rollbacks, transactions, wire, writes,
+    Proof, answers, clients, compaction, copies, groups, leaders, loss, markers, party, reads,
+    responses, rollbacks, transactions, wire, writes,
 };
 use crate::catalogue::brief::Cause;
 use crate::facts::Context;
-use crate::facts::questions::Question;
 use crate::facts::reach::Reach;
 use crate::rules::Prover;
 use crate::rules::observe::Observations;
@@ -153,7 +152,7 @@ pub(super) fn possible_causes(
         Prover::OffsetsKept => listed(transactions::possible_late_commit(ctx, case)),
         Prover::Batch => listed(writes::possible_cause(ctx, case)),
         Prover::BatchOrder => listed(markers::possibly_unfenced(ctx, case)),
-        Prover::Fencing => listed(markers::possibly_not_fenced(ctx, case)),
+        Prover::Fencing => listed(markers::possibly_not_fenced(case)),
         Prover::Compaction => listed(compaction::possible_cause(ctx, case)),
         Prover::CoordinatorLog => listed(rollbacks::of_coordinator(ctx, case)),
         Prover::Rollback => listed(rollbacks::of_partition(ctx, case)),
@@ -174,26 +173,4 @@ pub(super) fn possible_causes(
         _ => None,
     });
     all.flatten().collect()
-}
-
-/// The proofs of those cases whose records the shard has.
-pub(super) const PROOFS: Question<(Vec<SampledCase>, chain::Described), Vec<Option<Proof>>> =
-    Question::new("proofs", |ctx, (cases, described)| {
-        chain::learn(ctx, described);
-        let is_own = |case: &&SampledCase| {
-            ctx.history.owns(case.example.key.as_deref().and_then(|key| ctx.key_named(key)))
-        };
-        let seen = observe(ctx, cases.iter().filter(is_own));
-        cases.iter().map(|one| is_own(&one).then(|| prove(ctx, &seen, one))?).collect()
-    });
-
-/// The proofs of the cases that a report shows. Unlike those of the search, they tell what an operation did in all shards.
-pub(super) fn shown(ctx: &Context<'_>, cases: Vec<SampledCase>) -> Vec<Option<Proof>> {
-    let shard = |SampledCase { example, .. }: &SampledCase| {
-        Some(ctx.history.shard_of(ctx.key_named(example.key.as_deref()?)))
-    };
-    let shards = Vec::from_iter(cases.iter().filter_map(shard));
-    let all = ctx.ask(shards, &PROOFS, (cases, chain::described(ctx)));
-    all.reduce(|all, one| all.into_iter().zip(one).map(|(a, b)| a.or(b)).collect())
-        .unwrap_or_default()
 }

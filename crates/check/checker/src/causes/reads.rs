@@ -12,15 +12,12 @@ use super::provers::PossibleCause;
 use super::rollbacks;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::questions::Question;
 use crate::facts::reach::{Damage, Reach};
 use crate::facts::walk::Gap;
 use crate::finding::Step;
 use crate::names::cause;
-use crate::observations::{Message, Renumber};
 use perjury_history::{F, KeyId, Process};
 use perjury_model::{Answer, Period};
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long brokers hold a fetch back for which there is nothing new: `fetch.max.wait.ms` is 500 by default.
@@ -33,8 +30,7 @@ const INDEX_RECORDS: u32 = 16;
 const PLACES_MAX: u32 = 64;
 
 /// A record that was acknowledged and read, and that a poll went past while its leader had it.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Skip {
+struct Skip {
     key: KeyId,
     offset: i64,
     /// The completion of its send.
@@ -45,47 +41,31 @@ pub(super) struct Skip {
     node: i32,
 }
 
-impl Message for Skip {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        (self.sent, self.poll) = (with(self.sent), with(self.poll));
-    }
-}
-
 /// Whether polls skipped to offsets of one topic-partition that are closer together than an index's entries.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) enum Scatter {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Scatter {
     No,
     /// Only if skips count that may be the result of an earlier skip.
     Maybe,
     Yes,
 }
 
-impl Message for Scatter {}
-
-/// The first skipped record that was older than its consumer's assignment, the first that was new, and whether skips are scattered.
-pub(super) const SKIPS: Question<(), (Option<Skip>, Option<Skip>, Scatter)> =
-    Question::new("skips", |ctx, ()| {
-        let assigned = assignments(ctx);
-        let is_old = |sent: usize, poll: usize| {
-            let rows = ctx.history.process(poll).and_then(|process| assigned.get(&process));
-            let last = rows.and_then(|rows| rows[..rows.partition_point(|row| *row < poll)].last());
-            last.is_some_and(|row| sent < *row)
-        };
-        let is_new = |sent: usize, poll: usize| {
-            let asked = ctx.invoked(poll).and_then(|row| ctx.history.time(row));
-            let times = asked.zip(ctx.history.time(sent));
-            times.is_some_and(|(asked, written)| asked - written <= WAITED_NS)
-        };
-        (passed_over(ctx, is_old), passed_over(ctx, is_new), scatter(ctx))
-    });
-
 /// Proves which kind of fetch skipped records.
 pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
-    let (old, new, scattered): (Vec<_>, Vec<_>, Vec<_>) = ctx.gather(&SKIPS).collect();
-    let [old, new] =
-        [old, new].map(|all| all.into_iter().flatten().min_by_key(|case| (case.key, case.poll)));
-    let scatter = scattered.into_iter().max().unwrap_or(Scatter::No);
-    if let Some(case) = old {
+    let assigned = assignments(ctx);
+    // Whether the record is older than its consumer's assignment.
+    let is_old = |sent: usize, poll: usize| {
+        let rows = ctx.history.process(poll).and_then(|process| assigned.get(&process));
+        let last = rows.and_then(|rows| rows[..rows.partition_point(|row| *row < poll)].last());
+        last.is_some_and(|row| sent < *row)
+    };
+    let is_new = |sent: usize, poll: usize| {
+        let asked = ctx.invoked(poll).and_then(|row| ctx.history.time(row));
+        let times = asked.zip(ctx.history.time(sent));
+        times.is_some_and(|(asked, written)| asked - written <= WAITED_NS)
+    };
+    let scatter = scatter(ctx);
+    if let Some(case) = passed_over(ctx, is_old) {
         if scatter != Scatter::No {
             return None;
         }
@@ -93,7 +73,7 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
                    before they began to fetch.";
         return Some(proof(ctx, &case, cause::FETCH_BEGINS_TOO_LATE, why));
     }
-    let case = new.filter(|_| scatter == Scatter::Yes)?;
+    let case = passed_over(ctx, is_new).filter(|_| scatter == Scatter::Yes)?;
     let why = "Consumers that had caught up and were waiting received only the newest records, not those from their position on.";
     Some(proof(ctx, &case, cause::WAITING_FETCH_SKIPS, why))
 }

@@ -6,15 +6,12 @@ use super::wire;
 use crate::cold::Order;
 use crate::details;
 use crate::facts::Context;
-use crate::facts::questions::Question;
 use crate::facts::reach::{Damage, Reach, Reached, Reaches, Sorting};
 use crate::judgement::judge;
-use crate::observations::{Message, Renumber};
 use crate::rules::observe::Observations;
 use crate::rules::{RULES, Rule};
 use perjury_history::KeyId;
 use perjury_report::harm::signature_with_error;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -26,14 +23,12 @@ const EVENTS_PER_ROUND: usize = 100_000_000;
 const ROUND_MIN: usize = 64;
 
 /// An anomaly whose causes are sought.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone)]
 pub(super) struct Sought {
     pub(super) anomaly: String,
     /// If so, its legal cases are left out.
     pub(super) is_violation: bool,
 }
-
-impl Message for Sought {}
 
 impl Sought {
     /// Cycles and impossible answers have none that could be run again.
@@ -43,7 +38,7 @@ impl Sought {
 }
 
 /// What speaks for one signature.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub(super) struct Evidence {
     /// What its proofs explain.
     pub(super) proved: Vec<(Option<KeyId>, Reach)>,
@@ -54,7 +49,7 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    fn witnessed_by(&mut self, other: Option<SampledCase>) {
+    fn witnessed_by(&mut self, other: SampledCase) {
         let rank = |one: &SampledCase| {
             (
                 !one.sought.is_violation,
@@ -63,43 +58,25 @@ impl Evidence {
                 one.example.offset,
             )
         };
-        self.witness = self.witness.take().into_iter().chain(other).min_by_key(rank);
+        self.witness = self.witness.take().into_iter().chain([other]).min_by_key(rank);
     }
 }
 
-impl Message for Evidence {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        self.witness.renumber(with);
-    }
-}
-
-pub(super) const EVIDENCE: Question<Vec<Sought>, Vec<(String, Evidence)>> =
-    Question::new("reaches", |ctx, sought| {
-        let mut search = Search { ctx, all: BTreeMap::new(), proved: Vec::new() };
-        for one in sought {
-            let Some(rule) = one.rule() else { continue };
-            if provers::of(ctx, one).next().is_some() || wire::applies(ctx, one) {
-                search.prove(rule, one);
-            }
-            if one.is_violation && sought.len() > 1 {
-                search.note_unexplained(rule);
-            }
-        }
-        for (cause, key, reach) in wire::reaches(ctx) {
-            search.all.entry(cause.to_owned()).or_default().proved.push((Some(key), reach));
-        }
-        search.all.into_iter().collect()
-    });
-
-/// The evidence of all shards, by signature.
+/// The evidence by signature.
 pub(super) fn evidence(ctx: &Context<'_>, sought: &[Sought]) -> BTreeMap<String, Evidence> {
-    let mut all = BTreeMap::<String, Evidence>::new();
-    for (signature, one) in ctx.ask(ctx.history.every_shard(), &EVIDENCE, sought.to_vec()).flatten()
-    {
-        let merged = all.entry(signature).or_default();
-        merged.proved.extend(one.proved);
-        merged.possible.extend(one.possible);
-        merged.witnessed_by(one.witness);
+    let mut search = Search { ctx, all: BTreeMap::new(), proved: Vec::new() };
+    for one in sought {
+        let Some(rule) = one.rule() else { continue };
+        if provers::of(ctx, one).next().is_some() || wire::applies(ctx, one) {
+            search.prove(rule, one);
+        }
+        if one.is_violation && sought.len() > 1 {
+            search.note_unexplained(rule);
+        }
+    }
+    let mut all = search.all;
+    for (cause, key, reach) in wire::reaches(ctx) {
+        all.entry(cause.to_owned()).or_default().proved.push((Some(key), reach));
     }
     for reaches in all.values_mut().flat_map(|one| [&mut one.proved, &mut one.possible]) {
         reaches.order_by(Ord::cmp);
@@ -118,17 +95,13 @@ struct Search<'c> {
 impl Search<'_> {
     /// Sets aside what is proved, and the cases that were `tried`.
     fn sorting(&self, tried: &[(Option<KeyId>, Reach)], sample: Option<usize>) -> Sorting {
-        let aside = Reached {
-            signature: String::new(),
-            proved: [&self.proved, tried].concat(),
-            possible: Vec::new(),
-        };
+        let aside = Reached { proved: [&self.proved, tried].concat(), possible: Vec::new() };
         Sorting { reaches: Arc::new(Reaches::by_partition(&[aside])), findings: 1, sample }
     }
 
     fn prove(&mut self, rule: &Rule, sought: &Sought) {
         let (ctx, mut tried) = (self.ctx, Vec::new());
-        let round = (EVENTS_PER_ROUND / ctx.history.whole_len().max(1)).max(ROUND_MIN);
+        let round = (EVENTS_PER_ROUND / ctx.history.len().max(1)).max(ROUND_MIN);
         let most = round.div_ceil(ctx.history.keys_len().max(1));
         for size in SAMPLES.map(|size| size.min(most)) {
             let samples =
@@ -168,7 +141,7 @@ impl Search<'_> {
             let evidence = self.all.entry(proof.cause.to_owned()).or_default();
             evidence.proved.extend(proved);
             evidence.possible.extend(possible);
-            evidence.witnessed_by(Some(case));
+            evidence.witnessed_by(case);
         } else if let Some(error) = details::logged(&case.example) {
             let signature = signature_with_error(&case.sought.anomaly, error);
             self.all.entry(signature).or_default().possible.extend(with_own(Vec::new()));

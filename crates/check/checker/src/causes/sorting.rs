@@ -7,13 +7,13 @@ use super::{Proof, reads};
 use crate::catalogue::brief::Cause;
 use crate::cold::Order;
 use crate::facts::Context;
+use crate::facts::fates::Damaged;
 use crate::facts::index::Slot;
-use crate::facts::questions::Question;
 use crate::facts::reach::{Damage, Reached, Reaches, Sorting, Subject};
 use crate::judgement::found::Found;
 use crate::judgement::judge;
 use crate::names::{self, cause};
-use crate::observations::{Message, Op, Renumber};
+use crate::observations::Op;
 use crate::phrases::{OF_LOSS, places_of, ranked};
 use crate::report::{Anomaly, Example, Report};
 use crate::rules::TICK_NS;
@@ -21,7 +21,6 @@ use crate::rules::Unit;
 use perjury_history::{KeyId, Kind};
 use perjury_model::stored::StoredRecord;
 use perjury_report::harm::{Harm, signature_without_error};
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -40,78 +39,55 @@ pub(super) struct Group {
     pub(super) proof: Option<Proof>,
 }
 
-/// The findings that may take cases, in their order: the proved ones, those of unexplained violations, and the causes of legal cases.
-/// What a cluster may do explains no violation.
-type Request = (Vec<Sought>, Vec<Reached>);
-
-/// What one shard has for each of these, by position.
-#[derive(Default, Serialize, Deserialize)]
-pub(super) struct Sorted {
-    cases: Vec<(usize, String, Found)>,
-    lost: BTreeMap<usize, u64>,
-    /// The lost records that are still in the log.
-    skipped_as_aborted: BTreeMap<usize, u64>,
-    duplicated: BTreeMap<usize, u64>,
-    /// The aborted transactions of which nobody received some record.
-    hidden: BTreeSet<i64>,
+/// The cases of each anomaly that has a rule, with the position of the finding that takes them.
+fn sort_cases(
+    ctx: &Context<'_>,
+    sought: &[Sought],
+    reaches: &Arc<Reaches>,
+    groups: &[Group],
+) -> Vec<(usize, String, Found)> {
+    let mut cases = Vec::new();
+    for one in sought {
+        let Some(rule) = one.rule() else { continue };
+        let own = groups.iter().position(|group| group.signature == one.anomaly);
+        let sorting = Sorting {
+            reaches: reaches.clone(),
+            findings: own.unwrap_or(groups.len()),
+            sample: None,
+        };
+        let all = judge::sorted(ctx, rule, one.is_violation, sorting).into_iter();
+        cases.extend(
+            all.filter(|(at, _)| *at < groups.len())
+                .map(|(at, found)| (at, one.anomaly.clone(), found)),
+        );
+    }
+    cases
 }
 
-impl Message for Sorted {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        self.cases.iter_mut().for_each(|(.., found)| found.renumber(with));
+/// Counts each damaged record of the ledger in the finding that reaches it.
+fn sort_records(ctx: &Context<'_>, reaches: &Reaches, groups: &mut [Group]) {
+    let unexplained = groups.iter().position(|group| OF_LOSS.contains(&group.signature.as_str()));
+    for page in ctx.fates() {
+        let finding = |damage: Damage, one: &Damaged| {
+            reaches.find(Subject::record(ctx, Some(page.id), damage, Some(one.slot), one.offset))
+        };
+        for one in &page.lost {
+            let reached = finding(Damage::Missing, one);
+            if let Some(at) = reached {
+                groups[at].harm.records_lost += 1;
+            }
+            // What nothing reaches belongs to an unexplained loss.
+            if let Some(at) = reached.or(unexplained)
+                && is_skipped_as_aborted(ctx, page.id, one.slot)
+            {
+                groups[at].harm.records_hidden += 1;
+            }
+        }
+        for at in page.duplicated.iter().filter_map(|one| finding(Damage::Misplaced, one)) {
+            groups[at].harm.records_duplicated += 1;
+        }
     }
 }
-
-pub(super) const SORTED: Question<Request, Sorted> =
-    Question::new("sorted", |ctx, (sought, findings)| {
-        let (reaches, mut sorted) = (Arc::new(Reaches::new(findings)), Sorted::default());
-        for one in sought {
-            let Some(rule) = one.rule() else { continue };
-            let own = findings.iter().position(|finding| finding.signature == one.anomaly);
-            let sorting = Sorting {
-                reaches: reaches.clone(),
-                findings: own.unwrap_or(findings.len()),
-                sample: None,
-            };
-            let all = judge::sorted(ctx, rule, one.is_violation, sorting).into_iter();
-            sorted.cases.extend(
-                all.filter(|(at, _)| *at < findings.len())
-                    .map(|(at, found)| (at, one.anomaly.clone(), found)),
-            );
-        }
-        for page in ctx.fates() {
-            for one in page.lost.iter().filter(|one| is_skipped_as_aborted(ctx, page.id, one.slot))
-            {
-                let subject = Subject::record(
-                    ctx,
-                    Some(page.id),
-                    Damage::Missing,
-                    Some(one.slot),
-                    one.offset,
-                );
-                // What nothing reaches belongs to an unexplained loss.
-                let unexplained =
-                    || findings.iter().position(|one| OF_LOSS.contains(&one.signature.as_str()));
-                let at = reaches.find(subject).or_else(unexplained);
-                at.inspect(|at| *sorted.skipped_as_aborted.entry(*at).or_default() += 1);
-            }
-            for (records, damage, counts) in [
-                (&page.lost, Damage::Missing, &mut sorted.lost),
-                (&page.duplicated, Damage::Misplaced, &mut sorted.duplicated),
-            ] {
-                let subjects = records.iter().map(|one| {
-                    Subject::record(ctx, Some(page.id), damage, Some(one.slot), one.offset)
-                });
-                subjects
-                    .filter_map(|one| reaches.find(one))
-                    .for_each(|at| *counts.entry(at).or_default() += 1);
-            }
-        }
-        if sought.iter().any(|one| one.anomaly == names::G1A && one.is_violation) {
-            sorted.hidden = hidden(ctx);
-        }
-        sorted
-    });
 
 /// Whether a record that `read_committed` consumers lack belongs to a transaction, and was in the log in the end.
 fn is_skipped_as_aborted(ctx: &Context<'_>, key: KeyId, slot: Slot) -> bool {
@@ -121,6 +97,7 @@ fn is_skipped_as_aborted(ctx: &Context<'_>, key: KeyId, slot: Slot) -> bool {
             || ctx.stored_copies(key, slot).event().is_some_and(|all| all.iter().any(is_aborted)))
 }
 
+/// The aborted transactions of which nobody received some record.
 fn hidden(ctx: &Context<'_>) -> BTreeSet<i64> {
     let mut all = BTreeSet::new();
     let is_known =
@@ -130,36 +107,22 @@ fn hidden(ctx: &Context<'_>) -> BTreeSet<i64> {
     };
     for row in ctx.index.data_completions().filter(is_aborted) {
         ctx.index.for_each_write(row, |key, slot, _| {
-            if ctx.index.owns(key) && !ctx.index.key(key).was_polled(slot) {
-                all.extend(i64::try_from(ctx.history.number(row)));
+            if !ctx.index.key(key).was_polled(slot) {
+                all.extend(i64::try_from(row));
             }
         });
     }
     all
 }
 
-/// The findings of these anomalies; none while answers of shards are missing.
-pub(super) fn groups(ctx: &Context<'_>, report: &Report, sought: &[Sought]) -> Option<Vec<Group>> {
-    let (mut groups, reached): (Vec<_>, Vec<_>) = candidates(ctx, sought)?.into_iter().unzip();
-    let reaches = Reaches::new(&reached);
-    let answers = ctx.ask(ctx.history.every_shard(), &SORTED, (sought.to_vec(), reached));
-    if ctx.is_waiting() {
-        return None;
-    }
-    let (mut cases, mut hidden) = (Vec::new(), BTreeSet::new());
-    for shard in answers {
-        shard.lost.into_iter().for_each(|(at, count)| groups[at].harm.records_lost += count);
-        shard
-            .duplicated
-            .into_iter()
-            .for_each(|(at, count)| groups[at].harm.records_duplicated += count);
-        shard
-            .skipped_as_aborted
-            .into_iter()
-            .for_each(|(at, count)| groups[at].harm.records_hidden += count);
-        hidden.extend(shard.hidden);
-        cases.extend(shard.cases);
-    }
+/// The findings of these anomalies.
+pub(super) fn groups(ctx: &Context<'_>, report: &Report, sought: &[Sought]) -> Vec<Group> {
+    let (mut groups, reached): (Vec<_>, Vec<_>) = candidates(ctx, sought).into_iter().unzip();
+    let reaches = Arc::new(Reaches::new(&reached));
+    let cases = sort_cases(ctx, sought, &reaches, &groups);
+    sort_records(ctx, &reaches, &mut groups);
+    let has_aborted_reads = sought.iter().any(|one| one.anomaly == names::G1A && one.is_violation);
+    let hidden = if has_aborted_reads { hidden(ctx) } else { BTreeSet::new() };
     let mut ticks = vec![BTreeSet::new(); groups.len()];
     for ((at, name), found) in merged(ctx, &groups, cases) {
         ticks[at].extend(found.ticks());
@@ -182,11 +145,11 @@ pub(super) fn groups(ctx: &Context<'_>, report: &Report, sought: &[Sought]) -> O
     }
     groups.iter_mut().zip(&ticks).for_each(|(group, ticks)| group.harm.periods = periods(ticks));
     for one in sought.iter().filter(|one| one.rule().is_none()) {
-        sort_examples(ctx, &reaches, &one.anomaly, &report.anomalies[&one.anomaly], &mut groups);
+        sort_examples(&reaches, &one.anomaly, &report.anomalies[&one.anomaly], &mut groups);
     }
     groups.retain(|group| !group.parts.is_empty());
     complete_ledger(report, &mut groups);
-    Some(groups)
+    groups
 }
 
 /// The periods in nanoseconds that cover these ticks. If there would be too many, the nearest are joined.
@@ -207,8 +170,9 @@ fn periods(ticks: &BTreeSet<i64>) -> Vec<[i64; 2]> {
     }
 }
 
-/// The findings of a [`Request`], as yet without cases.
-fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Option<Vec<(Group, Reached)>> {
+/// The findings that may take cases, in their order: the proved ones, those of unexplained violations, and the causes of legal cases.
+/// What a cluster may do explains no violation.
+fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Vec<(Group, Reached)> {
     let mut evidence = search::evidence(ctx, sought);
     let of_fetches =
         evidence.contains_key(cause::FETCH_BEGINS_TOO_LATE).then(|| reads::prove(ctx)).flatten();
@@ -224,16 +188,15 @@ fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Option<Vec<(Group, Reache
             possible.append(&mut proved);
         }
         let proof = of_fetches.clone().filter(|proof| Some(proof.cause) == cause);
-        let signature = signature.to_owned();
         let group = Group {
-            signature: signature.clone(),
+            signature: signature.to_owned(),
             cause,
             leading,
             witness,
             proof,
             ..Group::default()
         };
-        (group, Reached { signature, proved, possible })
+        (group, Reached { proved, possible })
     };
     let mut all = Vec::from_iter(descriptor::all().map(|one| take(one.name, Some(&one))));
     all.retain(|(group, _)| group.witness.is_some() || group.proof.is_some());
@@ -248,10 +211,10 @@ fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Option<Vec<(Group, Reache
             && !ctx.around.witnessed.mismatches.is_empty();
         (is_legal, group.cause.is_none(), is_of_fetches, !is_detail)
     });
-    (!ctx.is_waiting()).then_some(all)
+    all
 }
 
-/// The cases of all shards by finding and anomaly. If causes took all cases of an anomaly, it keeps none of others.
+/// The cases by finding and anomaly. If causes took all cases of an anomaly, it keeps none of others.
 fn merged(
     ctx: &Context<'_>,
     groups: &[Group],
@@ -274,16 +237,10 @@ fn merged(
 
 /// Sorts the cases of a search that is too costly to repeat. One belongs to the cause that exposed a transaction in it. Those
 /// that have no example stay unexplained.
-fn sort_examples(
-    ctx: &Context<'_>,
-    reaches: &Reaches,
-    name: &str,
-    whole: &Anomaly,
-    groups: &mut [Group],
-) {
+fn sort_examples(reaches: &Reaches, name: &str, whole: &Anomaly, groups: &mut [Group]) {
     let Some(own) = groups.iter().position(|group| group.signature == name) else { return };
     let of_op = |op: &u64| {
-        let writer = usize::try_from(*op).ok().map(|row| ctx.history.number(row));
+        let writer = usize::try_from(*op).ok();
         reaches.find(Subject {
             key: None,
             damage: Damage::Exposed,

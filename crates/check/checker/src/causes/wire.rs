@@ -169,8 +169,7 @@ pub(super) fn reaches(ctx: &Context<'_>) -> Vec<(Cause, KeyId, Reach)> {
     let mut all = Vec::new();
     for (_, mismatch) in &ctx.around.witnessed.mismatches {
         let cause = CAUSES.iter().find(|cause| cause.difference == mismatch.difference);
-        let key = ctx.key_named(&mismatch.key).filter(|key| ctx.index.owns(*key));
-        let Some((cause, key)) = cause.zip(key) else { continue };
+        let Some((cause, key)) = cause.zip(ctx.key_named(&mismatch.key)) else { continue };
         let table = ctx.index.key(key);
         // A transaction of which one record was read counts as committed, so its others look lost.
         let spreads = matches!(mismatch.difference, Difference::Aborted | Difference::Transaction);

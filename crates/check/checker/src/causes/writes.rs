@@ -96,7 +96,9 @@ pub(super) fn left_out(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pr
 
 /// A transaction that lacks a batch takes effect only in part.
 fn torn(ctx: &Context<'_>, row: usize) -> Option<Reach> {
-    ctx.transactions().ended_in(row).map(|_| Reach::transaction(ctx, Damage::Missing, row))
+    ctx.transactions()
+        .ended_in(row)
+        .map(|_| Reach::Transaction { damage: Damage::Missing, writer: row })
 }
 
 /// A record that was acknowledged without an offset, or that is missing behind one that was sent with it, whatever follows it.

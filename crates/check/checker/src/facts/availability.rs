@@ -6,17 +6,14 @@ use crate::report::{Availability, FaultReport};
 use perjury_history::{KeyId, Kind, MopRef};
 use perjury_model::Period;
 use perjury_model::faults::Fault;
-use serde::{Deserialize, Serialize};
 
 const NS_PER_MS: i64 = 1_000_000;
 
 /// How sends continued from some time.
-#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Progress {
     /// When the faults were healed that had begun before the last send.
     pub(crate) healed: Option<i64>,
-    /// Whether there was any send.
-    has_sends: bool,
     /// Sends invoked since the healing.
     pub(crate) tries: u64,
     /// When the last of them was invoked.
@@ -26,23 +23,6 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Adds the sends of the rows that follow.
-    pub(super) fn append(&mut self, next: Progress) {
-        if next.has_sends && (next.healed != self.healed || !self.has_sends) {
-            *self = next;
-            return;
-        }
-        self.tries += next.tries;
-        self.last_try = next.last_try.or(self.last_try);
-        self.first_ok = self.first_ok.or(next.first_ok);
-    }
-
-    /// The same with the sends that complete in another piece than they begin in. The join has these.
-    pub(crate) fn across_pieces(self, history: &Recording<'_>) -> Self {
-        let own = history.share.and_then(|_| Progress::since(history, self.healed).first_ok);
-        Progress { first_ok: self.first_ok.into_iter().chain(own).min(), ..self }
-    }
-
     /// Looks at the sends that were invoked once all faults were healed. A fault that begins after the last send changes nothing.
     pub(super) fn after_faults(history: &Recording<'_>, around: &FaultTimeline) -> Self {
         let is_send = |row: &usize| {
@@ -57,7 +37,7 @@ impl Progress {
     }
 
     fn since(history: &Recording<'_>, healed: Option<i64>) -> Self {
-        let mut progress = Progress { healed, has_sends: true, ..Progress::default() };
+        let mut progress = Progress { healed, ..Progress::default() };
         let Some(time) = healed else { return progress };
         for i in history.client_rows(writes_count, |kind| kind == Kind::Invoke) {
             if history.time(i) < Some(time) || !sends(history, i) {

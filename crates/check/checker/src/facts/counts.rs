@@ -1,19 +1,14 @@
 //! Counts of outcomes, errors, values by key, and unread values over time.
 
-use super::walk::Lag;
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Totals};
-use crate::facts::questions::Question;
 use crate::ledger::{Fates, Ledger, PartitionLedger};
-use crate::observations::Message;
 use crate::observations::{Recording, has_data};
 use crate::report::{Counts, KeyCounts, Outcomes, UnseenPoint};
 use crate::words::natural;
-use perjury_history::KeyId;
 use perjury_history::{F, Kind, MopRef};
 use rustc_hash::FxHashMap;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -22,8 +17,8 @@ const KEYS_MAX: usize = 256;
 /// How many points the series of unread values has at most.
 const POINTS_MAX: usize = 256;
 
-/// Counts the outcomes, records and errors of the operations that completed.
-pub(super) fn completions(history: &Recording<'_>) -> Counts {
+/// Counts the outcomes, records and errors of operations. The outcome of one that never completed is unknown.
+pub(super) fn operations(history: &Recording<'_>) -> Counts {
     let outcomes = |is_meant: &dyn Fn(&F) -> bool| {
         let rows = |kind: Kind| history.client_rows(is_meant, move |one| one == kind);
 
@@ -47,7 +42,7 @@ pub(super) fn completions(history: &Recording<'_>) -> Counts {
         }
         all
     };
-    Counts {
+    let mut counts = Counts {
         sends: outcomes(&|f| *f == F::Send),
         polls: outcomes(&|f| *f == F::Poll),
         txns: outcomes(&|f| *f == F::Txn),
@@ -56,27 +51,7 @@ pub(super) fn completions(history: &Recording<'_>) -> Counts {
         errors: errors(&[Kind::Fail, Kind::Info]),
         info_causes: errors(&[Kind::Info]),
         ..Counts::default()
-    }
-}
-
-/// Adds further [`completions`].
-pub(super) fn add(all: &mut Counts, more: Counts) {
-    let outcomes = [&mut all.sends, &mut all.polls, &mut all.txns, &mut all.others];
-    for (all, more) in outcomes.into_iter().zip([more.sends, more.polls, more.txns, more.others]) {
-        *all = Outcomes {
-            ok: all.ok + more.ok,
-            fail: all.fail + more.fail,
-            info: all.info + more.info,
-        };
-    }
-    all.polled_records += more.polled_records;
-    for (all, more) in [(&mut all.errors, more.errors), (&mut all.info_causes, more.info_causes)] {
-        more.into_iter().for_each(|(code, count)| *all.entry(code).or_default() += count);
-    }
-}
-
-/// Adds the operations that never completed, as those of unknown outcome.
-pub(crate) fn with_open(history: &Recording<'_>, mut counts: Counts) -> Counts {
+    };
     for row in history.open_rows().filter(|row| history.process(*row).is_some()) {
         match history.f(row) {
             F::Send => counts.sends.info += 1,
@@ -88,33 +63,10 @@ pub(crate) fn with_open(history: &Recording<'_>, mut counts: Counts) -> Counts {
     counts
 }
 
-impl Message for KeyCounts {}
-impl Message for PartitionLedger {}
-
-/// The counts of each topic-partition, and the [`changes`] in all of them.
-type Values = (Vec<(KeyId, KeyCounts)>, Vec<i64>);
-
-pub(crate) const VALUES: Question<(), Values> = Question::new("values", |ctx, ()| {
-    let own = ctx.fates().iter().map(|one| (one.id, of_key(ctx.index.key(one.id), &one.ledger)));
-    (own.collect(), changes(ctx))
-});
-
-pub(crate) const LEDGERS: Question<(), Vec<PartitionLedger>> =
-    Question::new("ledgers", |ctx, ()| {
-        let own = ctx.fates().iter().filter(|one| one.ledger.fates.acknowledged > 0);
-        own.map(|one| one.ledger.clone()).collect()
-    });
-
-pub(crate) const LAG: Question<(), Option<Lag>> = Question::new("lag", |ctx, ()| ctx.walk.lag);
-
 /// Adds what the index knows: values by key, and unread values over time.
 pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
-    let (mut keys, mut change) = (BTreeMap::new(), vec![0; POINTS_MAX]);
-    for shard in ctx.gather(&VALUES) {
-        keys.extend(shard.0);
-        change.iter_mut().zip(shard.1).for_each(|(all, one)| *all += one);
-    }
-    let mut keys: Vec<KeyCounts> = keys.into_values().collect();
+    let mut keys =
+        Vec::from_iter(ctx.fates().iter().map(|one| of_key(ctx.index.key(one.id), &one.ledger)));
     counts.keys_total = keys.len() as u64;
     counts.acknowledged = keys.iter().map(|k| k.acknowledged).sum();
     counts.unseen = keys.iter().map(|k| k.unseen).sum();
@@ -125,7 +77,7 @@ pub(crate) fn values(ctx: &Context<'_>, counts: &mut Counts) {
     }
     keys.sort_by_cached_key(|k| natural(&k.key));
     counts.keys = keys;
-    counts.unseen_series = series(ctx, change);
+    counts.unseen_series = series(ctx);
 }
 
 fn of_key(key: &KeyIndex, ledger: &PartitionLedger) -> KeyCounts {
@@ -134,9 +86,10 @@ fn of_key(key: &KeyIndex, ledger: &PartitionLedger) -> KeyCounts {
     KeyCounts { key: name, acknowledged, read, unseen, lost, highest_offset: key.highest() }
 }
 
-/// The ledger of all shards.
+/// The ledger of all topic-partitions that acknowledged a record.
 pub(crate) fn ledger(ctx: &Context<'_>) -> Ledger {
-    let mut partitions: Vec<PartitionLedger> = ctx.gather(&LEDGERS).flatten().collect();
+    let pages = ctx.fates().iter().map(|one| &one.ledger);
+    let mut partitions = Vec::from_iter(pages.filter(|page| page.fates.acknowledged > 0).cloned());
     partitions
         .sort_by_cached_key(|one| (natural(&one.key), one.key.clone(), one.fates.acknowledged));
     let mut omitted = BTreeMap::<&str, Vec<[i64; 2]>>::new();
@@ -166,7 +119,7 @@ fn add_present(page: &mut PartitionLedger, ranges: &[[i64; 2]]) {
 
 /// The change in the number of acknowledged but unread values up to each of 256 rows, spread evenly over the history.
 fn changes(ctx: &Context<'_>) -> Vec<i64> {
-    let width = ctx.history.whole_len().div_ceil(POINTS_MAX);
+    let width = ctx.history.len().div_ceil(POINTS_MAX);
     let mut change = vec![0i64; POINTS_MAX];
     for (_, key) in ctx.index.keys() {
         for slot in key.slots().filter(|s| key.was_sent(*s, Kind::Ok)) {
@@ -177,9 +130,9 @@ fn changes(ctx: &Context<'_>) -> Vec<i64> {
             if read.is_some_and(|r| r <= sent) {
                 continue;
             }
-            change[ctx.history.number(sent) / width] += 1;
+            change[sent / width] += 1;
             if let Some(read) = read {
-                change[ctx.history.number(read) / width] -= 1;
+                change[read / width] -= 1;
             }
         }
     }
@@ -187,18 +140,17 @@ fn changes(ctx: &Context<'_>) -> Vec<i64> {
 }
 
 /// These rows, in a history of this many.
-pub(crate) fn points(rows: usize) -> impl Iterator<Item = usize> {
+fn points(rows: usize) -> impl Iterator<Item = usize> {
     (1..=POINTS_MAX.min(rows)).map(move |at| (at * rows.div_ceil(POINTS_MAX)).min(rows) - 1)
 }
 
 /// The number of acknowledged but unread values at these rows.
-fn series(ctx: &Context<'_>, change: Vec<i64>) -> Vec<UnseenPoint> {
+fn series(ctx: &Context<'_>) -> Vec<UnseenPoint> {
     let mut unseen = 0i64;
     let mut all = Vec::new();
-    for (number, change) in points(ctx.history.whole_len()).zip(change) {
+    for (row, change) in points(ctx.history.len()).zip(changes(ctx)) {
         unseen += change;
-
-        if let Some(time) = ctx.history.row_of(number).and_then(|row| ctx.history.time(row)) {
+        if let Some(time) = ctx.history.time(row) {
             all.push(UnseenPoint { time, unseen: u64::try_from(unseen).unwrap_or(0) });
         }
     }
@@ -211,7 +163,7 @@ const BEFORE_NS: i64 = 2_000_000_000;
 
 /// Operations that completed as ok and sent, or polled, inside of the bands of witnessed faults; and sends and polls that
 /// were ok at all.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct OkOps {
     /// Ok operations with a send.
     pub(crate) sends: u64,
@@ -249,14 +201,6 @@ impl Bands<'_> {
 }
 
 impl OkOps {
-    pub(super) fn add(&mut self, more: OkOps) {
-        self.sends += more.sends;
-        self.reads += more.reads;
-        self.sends_during += more.sends_during;
-        self.polls_during += more.polls_during;
-        self.tested += more.tested;
-    }
-
     /// Counts them; `bands` are disjoint and ascending.
     pub(crate) fn count(history: &Recording<'_>, bands: &[(i64, i64)]) -> Self {
         let mut ok = OkOps::default();

@@ -12,15 +12,11 @@
 
 use super::Context;
 use crate::facts::index::{Index, KeyIndex, Sign, Slot};
-use crate::facts::questions::Question;
-use crate::graph::{self, Cycle, Findings, Options, Reason, Rel, Source, Span};
-use crate::graph::{Excerpt, Trim};
+use crate::graph::{self, Findings, Options, Reason, Rel, Source, Span};
 use crate::observations::Recording;
-use crate::observations::{Message, Row, least};
 use crate::words;
 use perjury_history::{F, KeyId, Kind};
 use perjury_linear::Budget;
-use std::collections::BTreeSet;
 
 /// Which dependency edges to add.
 #[derive(Debug, Clone, Copy, Default)]
@@ -43,93 +39,25 @@ pub fn find_kafka(
     graph::find(&graph, &options.search, budget)
 }
 
-impl Message for Trim {}
-impl Message for Excerpt {}
-impl Message for Rel {}
-impl Message for Reason {}
-
-/// For plain sends and polls: whether no record was polled before it was sent, and whether any was polled. If both hold, no edge goes
-/// against the phases. For other operations, where edges do.
-pub(crate) const ORDER: Question<(), (bool, bool, Option<Trim>)> =
-    Question::new("order", |ctx, ()| {
-        if ctx.options.ww_deps || ctx.history.has(|f| *f == F::Txn) {
-            let trim = ctx.history.share.map(|_| Trim::of(&Kafka::of(ctx), &Options::default()));
-            return (false, false, trim);
-        }
-        let is_polled = |key, slot| source(key, slot).and(key.first_read(slot)).is_some();
-        let keys = || ctx.index.keys().map(|(_, key)| key);
-        let is_in_order = !keys().any(|key| key.slots_with(Sign::Early).any(|s| is_polled(key, s)));
-        (is_in_order, keys().any(|key| key.slots().any(|slot| is_polled(key, slot))), None)
-    });
-
-pub(crate) const TRIM: Question<(), Trim> =
-    Question::new("trim", |ctx, ()| Trim::of(&Kafka::of(ctx), &Options::default()));
-
-pub(crate) const EXCERPT: Question<Vec<(u64, u64)>, Excerpt> =
-    Question::new("excerpt", |ctx, phases| Excerpt::of(&Kafka::of(ctx), phases));
-
-/// A step of a cycle: its events, its kind, and their names in the text.
-type Edge = (u64, u64, Rel, (String, String));
-/// Some steps and events.
-type Wanted = (Vec<Edge>, Vec<u64>);
-/// The evidence for steps, and the rows of events.
-type Evidence = (Vec<(Edge, (KeyId, Reason))>, Vec<Row>);
-
-pub(crate) const EVIDENCE: Question<Wanted, Evidence> =
-    Question::new("evidence", |ctx, (edges, events)| {
-        let vertex = |event: u64| ctx.history.row_at(event).map(small);
-        let explained = |edge @ (from, to, rel, (a, b)): &Edge| {
-            Some((edge.clone(), Kafka::of(ctx).reason(vertex(*from)?, vertex(*to)?, *rel, a, b)?))
-        };
-        let rows = events.iter().filter_map(|event| ctx.history.row_at(*event));
-        (edges.iter().filter_map(explained).collect(), rows.map(Row).collect())
-    });
-
-/// Finds the cycles across all shards.
+/// Finds the cycles of the history.
 pub(crate) fn cycles(ctx: &Context<'_>, budget: &mut dyn Budget) -> Findings {
-    let shards = Vec::from_iter(ctx.gather(&ORDER));
-    if shards.iter().all(|shard| shard.0) && shards.iter().any(|shard| shard.1) {
+    if is_in_order(ctx) {
         return Findings::default();
     }
-    if ctx.history.share.is_none() {
-        return graph::find(&Kafka::of(ctx), &Options::default(), budget);
-    }
-    let trims: Option<Vec<Trim>> = shards.into_iter().map(|shard| shard.2).collect();
-    let trim = Trim::merged(trims.unwrap_or_else(|| ctx.gather(&TRIM).collect()));
-    let is_empty = !trim.has_edges();
-    if trim.phases.is_empty() {
-        return Findings { is_empty, ..Findings::default() };
-    }
-    let excerpt = Excerpt::merged(ctx.ask(ctx.history.every_shard(), &EXCERPT, trim.phases));
-    let mut findings = Findings { is_empty, ..graph::find(&excerpt, &Options::default(), budget) };
-    if findings.components > 0 {
-        explain(ctx, &mut findings);
-    }
-    findings
+    let graph = Kafka { index: &ctx.index, history: ctx.history, ww: ctx.options.ww_deps };
+    graph::find(&graph, &Options::default(), budget)
 }
 
-/// Lets the shards supply the evidence for each step, and the rows of the operations.
-fn explain(ctx: &Context<'_>, Findings { cycles, exists, .. }: &mut Findings) {
-    let edges = |cycle: &Cycle| -> Vec<Edge> {
-        let steps = cycle.steps.iter().enumerate();
-        steps
-            .map(|(n, step)| (step.from, step.to, step.rel, graph::ends(n, cycle.steps.len())))
-            .collect()
-    };
-    let asked = cycles.iter().flat_map(edges).filter(|edge| edge.2 != Rel::Realtime).collect();
-    let events =
-        cycles.iter().flat_map(|cycle| &cycle.ops).chain(exists.iter().flat_map(|one| &one.ops));
-    let events = Vec::from_iter(BTreeSet::from_iter(events.copied()));
-    let evidence = ctx.ask(ctx.history.every_shard(), &EVIDENCE, (asked, events));
-    let reasons = least(evidence.flat_map(|(reasons, _)| reasons).collect());
-    for cycle in cycles {
-        for (edge, step) in edges(cycle).iter().zip(&mut cycle.steps) {
-            if let Some((_, reason)) = reasons.get(edge) {
-                step.reason.clone_from(reason);
-            }
-        }
-        cycle.sentence = graph::sentence(&cycle.ops, &cycle.steps);
-    }
+/// Whether the history has only plain sends and polls, some record was polled, and none before it was sent. Then the graph has edges, and
+/// none goes against the phases.
+fn is_in_order(ctx: &Context<'_>) -> bool {
+    let is_polled =
+        |key: &KeyIndex, slot: Slot| source(key, slot).and(key.first_read(slot)).is_some();
+    let keys = || ctx.index.keys().map(|(_, key)| key);
+    !ctx.options.ww_deps
+        && !ctx.history.has(|f| *f == F::Txn)
+        && !keys().any(|key| key.slots_with(Sign::Early).any(|slot| is_polled(key, slot)))
+        && keys().any(|key| key.slots().any(|slot| is_polled(key, slot)))
 }
 
 struct Kafka<'i, 'h> {
@@ -147,11 +75,7 @@ fn source(key: &KeyIndex, slot: Slot) -> Option<usize> {
     key.writer(slot).filter(|_| !key.is_tombstone(slot))
 }
 
-impl<'i, 'h> Kafka<'i, 'h> {
-    fn of(ctx: &'i Context<'h>) -> Self {
-        Kafka { index: &ctx.index, history: ctx.history, ww: ctx.options.ww_deps }
-    }
-
+impl Kafka<'_, '_> {
     /// The first value of the least key that `from` sent and `to` polled.
     fn polled_of(&self, from: u32, to: u32) -> Option<(KeyId, Slot)> {
         let mut found = None;
@@ -181,14 +105,14 @@ impl<'i, 'h> Kafka<'i, 'h> {
         found
     }
 
-    /// The evidence for an edge in this shard, and its key.
-    fn reason(&self, from: u32, to: u32, rel: Rel, a: &str, b: &str) -> Option<(KeyId, Reason)> {
+    /// The evidence for an edge.
+    fn reason(&self, from: u32, to: u32, rel: Rel, a: &str, b: &str) -> Option<Reason> {
         if rel == Rel::Wr {
             let (id, slot) = self.polled_of(from, to)?;
             let (value, key) = (self.show(id, slot), self.history.key(id).to_string());
             let text =
                 format!("{b} polled {} from key {key}, which {a} sent", words::value(&value));
-            return Some((id, Reason { key: Some(key), value: Some(value), next: None, text }));
+            return Some(Reason { key: Some(key), value: Some(value), next: None, text });
         }
         let (id, before, slot) = self.sent_after(from, to)?;
         let (value, next) = (self.show(id, before), self.show(id, slot));
@@ -198,7 +122,7 @@ impl<'i, 'h> Kafka<'i, 'h> {
             words::value(&value),
             words::value(&next)
         );
-        Some((id, Reason { key: Some(key), value: Some(value), next: Some(next), text }))
+        Some(Reason { key: Some(key), value: Some(value), next: Some(next), text })
     }
 
     fn show(&self, key: KeyId, slot: Slot) -> String {
@@ -262,6 +186,6 @@ impl Source for Kafka<'_, '_> {
     }
 
     fn explain(&self, from: u32, to: u32, rel: Rel, a: &str, b: &str) -> Reason {
-        self.reason(from, to, rel, a, b).map(|(_, reason)| reason).unwrap_or_default()
+        self.reason(from, to, rel, a, b).unwrap_or_default()
     }
 }

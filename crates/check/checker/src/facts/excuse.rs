@@ -9,7 +9,6 @@ use crate::report::Judgement;
 use perjury_history::Claim;
 use perjury_spec::moves::{ALL, LEADER_LOST, UNCLEAN_ELECTION};
 use perjury_spec::{Decision, Move};
-use serde::{Deserialize, Serialize};
 
 /// Why a case is not a violation of the Kafka contract although the configuration prohibits the anomaly. It allocates nothing, since
 /// every record of a history may have one.
@@ -164,7 +163,7 @@ fn bits(moves: &[&Move]) -> u64 {
 }
 
 /// What is said of an anomaly or of one of its cases.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Ruling {
     /// Violation, allowed or unspecified.
     pub(crate) judgement: Judgement,
@@ -175,7 +174,7 @@ pub(crate) struct Ruling {
 }
 
 /// What a history does not say, and a case depends on.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Need {
     /// A guarantee of its recorder.
     Claim(Claim),

@@ -7,13 +7,13 @@ use super::Context;
 use super::excuse::{Excuse, Need, Ruling};
 use super::trace::{Reading, traces};
 use crate::catalogue::log::IMPOSSIBLE_ANSWER;
-use crate::observations::{Op, Recorder, locked, reads_count};
+use crate::observations::{Op, Recorder, reads_count};
 use crate::options::{Contract, Options};
+use crate::par::locked;
 use perjury_history::{Claim, KeyId, Kind};
 use perjury_spec::moves::{OLDER_RECORD, UNCLEAN_ELECTION};
 use perjury_spec::trace::Request;
 use perjury_spec::{Decision, Move, Refutation, Trace};
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, OnceLock};
 
@@ -27,7 +27,7 @@ const STEPS: u64 = 300_000;
 const STEPS_EACH: u64 = 8;
 
 /// Why the specification has no answer for a topic-partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Unsearched {
     TooLarge,
     OverBudget,
@@ -190,11 +190,11 @@ impl Context<'_> {
         }
     }
 
-    /// How many records each topic-partition counts as having at least, by what every shard knows.
+    /// How many records each topic-partition counts as having at least.
     fn least_size(&self) -> u64 {
         /// What moves a consumer is part of the trace of every topic-partition, at about this fraction of the cost of a record.
         const EVENTS_PER_RECORD: u64 = 100;
-        let events = self.history.whole_len() as u64;
+        let events = self.history.len() as u64;
         events.saturating_mul(self.history.keys_len() as u64) / EVENTS_PER_RECORD
     }
 

@@ -25,7 +25,6 @@ pub(crate) mod positions;
 pub(crate) mod premises;
 mod producers;
 pub(crate) mod promises;
-pub(crate) mod questions;
 pub(crate) mod reach;
 pub(crate) mod recovery;
 pub(crate) mod removals;
@@ -70,9 +69,6 @@ use perjury_model::transactions::Transactions;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
-/// Where a case is: its row and its topic-partition. Nothing for one that another shard counts.
-pub(crate) type At = Option<(usize, Option<KeyId>)>;
-
 /// The inputs of every analysis.
 pub(crate) struct Context<'a> {
     /// The history.
@@ -99,10 +95,8 @@ pub(crate) struct Context<'a> {
     pub(crate) clocks: Clocks,
     /// Why they may disagree, as the end of a sentence.
     pub(crate) clock_doubt: Option<&'static str>,
-    /// What all shards show together.
+    /// What all topic-partitions show together.
     pub(crate) overall: Overall,
-    /// What the operations in examples did across all shards, as text, by row. An unsharded history computes that on demand.
-    pub(crate) described: Mutex<BTreeMap<usize, String>>,
     /// Set while a detector is run again for the search for causes.
     pub(crate) sorting: Mutex<Option<reach::Sorting>>,
     /// Whether consumers received most aborted records, for the topic-partitions about which a proof has asked.
@@ -226,7 +220,6 @@ impl<'a> Context<'a> {
             progress: availability::Progress::default(),
             clocks: Clocks::of(history, options.contract),
             overall,
-            described: Mutex::default(),
             sorting: Mutex::default(),
             serves_aborted: Mutex::default(),
             lost: OnceLock::new(),
@@ -245,17 +238,6 @@ impl<'a> Context<'a> {
             lookups: Lookups::default(),
         };
         Context { clock_doubt: facts.doubt_clocks(), ..facts }
-    }
-
-    /// Where a case is, if this shard counts it. The join counts those that are about no topic-partition with records.
-    pub(crate) fn at(&self, row: usize, key: impl Into<Option<KeyId>>) -> At {
-        let key = key.into();
-        self.history.owns(key).then_some((row, key))
-    }
-
-    /// The position of a case, by the name of the topic-partition.
-    pub(crate) fn at_named(&self, row: usize, name: &str) -> At {
-        self.at(row, self.key_named(name))
     }
 
     /// All lost writes, found once.

@@ -6,16 +6,14 @@
 
 use super::Context;
 use super::index::is_partly_answered;
-use super::questions::Question;
-use crate::observations::{FaultTimeline, Message, Recording, unplaced_keys, writes_count};
+use crate::observations::{FaultTimeline, Recording, unplaced_keys, writes_count};
 use perjury_history::{KeyId, Kind, MopRef};
 use perjury_model::faults::Fault;
-use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// A time in which a topic-partition took no write. Of two equally long ones the earlier is the greater.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Outage {
     /// Its length without the recorder's stalls.
     pub(crate) ns: i64,
@@ -33,19 +31,19 @@ impl Outage {
 }
 
 /// The wait of a record for its answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Wait {
     ended: i64,
     /// Since when it shows that the topic-partition took no write.
     began: i64,
     sent: i64,
-    /// Tells equal waits apart in the same way in every shard.
-    number: usize,
+    /// The last row of its operation, which tells equal waits apart.
+    row: usize,
     is_acknowledged: bool,
 }
 
 /// What clients saw in each period between the beginnings and the ends of faults.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Outages {
     /// When each period but the first begins.
     bounds: Vec<i64>,
@@ -58,31 +56,13 @@ pub(crate) struct Outages {
     longest_since: Vec<Option<Outage>>,
 }
 
-impl Message for Wait {}
-impl Message for Outages {}
-
-pub(crate) const OUTAGES: Question<(), Outages> = Question::new("outages", |ctx, ()| {
-    let mut all = Outages::new(ctx.around);
-    let aimed =
-        ctx.model.faults.timeline().iter().filter_map(|fault| ctx.key_named(fault.key.as_deref()?));
-    all.first_by_key.extend(aimed.map(|id| (id.0, Vec::new())));
-    for (id, mut waits) in (0..).map(KeyId).zip(waits(ctx)) {
-        if !ctx.around.is_deleted(ctx.history.key(id)) {
-            waits.sort_unstable();
-            end_overtaken(&mut waits);
-            all.add(ctx.around, id, &waits);
-        }
-    }
-    all
-});
-
 impl Context<'_> {
-    /// The outages of all shards. Only the join may ask.
+    /// The outages of all topic-partitions, found once.
     pub(crate) fn outages(&self) -> &Outages {
         self.outages.get_or_init(|| {
             let mut all = Outages::new(self.around);
             if !self.is_time_reversed {
-                self.gather(&OUTAGES).for_each(|shard| all.merge(shard));
+                all.add_all(self);
             }
             all.longest_since.clone_from(&all.longest);
             for at in (0..all.bounds.len()).rev() {
@@ -144,6 +124,19 @@ impl Outages {
         Some(firsts.get(firsts.partition_point(|(at, _)| *at < period))?.1)
     }
 
+    fn add_all(&mut self, ctx: &Context<'_>) {
+        let faults = ctx.model.faults.timeline().iter();
+        let aimed = faults.filter_map(|fault| ctx.key_named(fault.key.as_deref()?));
+        self.first_by_key.extend(aimed.map(|id| (id.0, Vec::new())));
+        for (id, mut waits) in (0..).map(KeyId).zip(waits(ctx)) {
+            if !ctx.around.is_deleted(ctx.history.key(id)) {
+                waits.sort_unstable();
+                end_overtaken(&mut waits);
+                self.add(ctx.around, id, &waits);
+            }
+        }
+    }
+
     /// Adds the waits of a topic-partition, in the order of their ends.
     fn add(&mut self, around: &FaultTimeline, id: KeyId, waits: &[Wait]) {
         let mut firsts = self.first_by_key.remove(&id.0);
@@ -188,14 +181,6 @@ impl Outages {
             self.longest[periods].iter_mut().for_each(|longest| *longest = outage.max(*longest));
         }
     }
-
-    fn merge(&mut self, other: Outages) {
-        self.longest.iter_mut().zip(other.longest).for_each(|(own, other)| *own = other.max(*own));
-        self.first.iter_mut().zip(other.first).for_each(|(own, other)| *own = other.min(*own));
-        for (id, firsts) in other.first_by_key {
-            self.first_by_key.entry(id).or_default().extend(firsts);
-        }
-    }
 }
 
 /// Passes the wait of a record on to the first that overtook it. From then on it was stuck for a reason of its own.
@@ -220,13 +205,13 @@ fn end_overtaken(waits: &mut Vec<Wait>) {
     waits.truncate(kept);
 }
 
-/// The waits of this shard's topic-partitions, by their ids.
+/// The waits of each topic-partition, by its id.
 fn waits(ctx: &Context<'_>) -> Vec<Vec<Wait>> {
     let history = ctx.history;
     let mut all = vec![Vec::new(); history.keys_len()];
     for row in history.last_rows(writes_count) {
         each_wait(history, row, |id, wait| {
-            if ctx.index.owns(id) && all[id.index()].last() != Some(&wait) {
+            if all[id.index()].last() != Some(&wait) {
                 all[id.index()].push(wait);
             }
         });
@@ -242,8 +227,7 @@ fn waits(ctx: &Context<'_>) -> Vec<Vec<Wait>> {
             unplaced.extend(all[topic.index()].drain(..).map(|wait| (topic, wait)));
         }
     }
-    let unplaced = history.pooled("unplaced waits", unplaced);
-    for (id, topic) in pairs.into_iter().filter(|(id, _)| ctx.index.owns(*id)) {
+    for (id, topic) in pairs {
         all[id.index()]
             .extend(unplaced.iter().filter(|(to, _)| *to == topic).map(|(_, wait)| wait));
     }
@@ -256,7 +240,6 @@ fn each_wait(history: &Recording<'_>, row: usize, mut each: impl FnMut(KeyId, Wa
     let invoked = history.pair(row).unwrap_or(row);
     let Some((began, completed)) = history.time(invoked).zip(history.time(row)) else { return };
     let (is_ok, is_partly) = (history.kind(row) == Kind::Ok, is_partly_answered(history, row));
-    let number = history.number(row);
     let runs = history.answered_at(row).unwrap_or_default();
     let mut times = runs.iter().flat_map(|(count, at)| std::iter::repeat_n(*at, *count));
     // A completion need not repeat the invocation's value.
@@ -274,13 +257,7 @@ fn each_wait(history: &Recording<'_>, row: usize, mut each: impl FnMut(KeyId, Wa
             .map_or(completed, |at| at.max(began).min(completed));
         each(
             key,
-            Wait {
-                ended,
-                began,
-                sent: began,
-                number,
-                is_acknowledged: is_ok && (done || !is_partly),
-            },
+            Wait { ended, began, sent: began, row, is_acknowledged: is_ok && (done || !is_partly) },
         );
     }
 }

@@ -1,14 +1,12 @@
 //! Facts across all topic-partitions that the per-partition rules depend on.
 
 use super::Context;
-use crate::facts::index::{Index, KeyIndex, Sign, Slot};
-use crate::facts::questions::Question;
-use crate::observations::{FaultTimeline, Field, Message, reads_count};
+use crate::facts::index::{Index, Sign, Slot};
+use crate::observations::{FaultTimeline, Field, reads_count};
 use perjury_history::Kind;
 use perjury_history::{Claim, KeyId, Scalar};
-use serde::{Deserialize, Serialize};
 
-/// The same in every shard of a history.
+/// What holds for a history as a whole.
 #[derive(Debug)]
 pub(crate) struct Overall {
     /// Whether an ok operation read any record.
@@ -23,45 +21,42 @@ pub(crate) struct Overall {
 
 impl Overall {
     pub(super) fn find(index: &Index<'_>, around: &FaultTimeline) -> Self {
-        let (history, details) = (index.history, index.history.details());
+        let history = index.history;
+        let (mut have_keys, mut newest) = (false, None::<i64>);
+        for meta in history.record_metas() {
+            have_keys |= meta.key.is_some();
+            newest = newest.max(meta.ts);
+        }
         let has_reads = if around.recreated.is_empty() {
             let mut polls = history.client_rows(reads_count, |kind| kind == Kind::Ok);
             polls.any(|row| history.polled(row).any(|records| !records.is_empty()))
         } else {
-            history.holds_anywhere("has reads", index.keys().any(|(_, key)| key.totals.read > 0))
+            index.keys().any(|(_, key)| key.totals.read > 0)
         };
         let has_unsent = !history.claims.states(Claim::StartedEmpty)
             && index.keys().any(|(_, key)| key.slots_with(Sign::Unsent).len() > 0);
         Overall {
             has_reads,
-            has_unsent: history.holds_anywhere("has unsent records", has_unsent),
-            names_keys: details.have_keys || history.says(Field::RecordKey),
-            newest: details.newest,
+            has_unsent,
+            names_keys: have_keys || history.says(Field::RecordKey),
+            newest,
         }
     }
 }
 
-/// Values that do not identify their records.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct OddValues {
-    /// The first value that several operations sent.
-    pub(crate) repeated: Option<(KeyId, Scalar)>,
-    /// The first value that is at one offset both as a number and as text.
-    pub(crate) retyped: Option<(KeyId, i64)>,
+/// The first value that several operations sent.
+pub(crate) fn first_repeated(ctx: &Context<'_>) -> Option<(KeyId, Scalar)> {
+    ctx.index.keys().find_map(|(id, key)| Some((id, ctx.history.value(key.first_repeated()?))))
 }
 
-impl Message for OddValues {}
-
-pub(crate) const ODD_VALUES: Question<(), OddValues> = Question::new("odd values", |ctx, ()| {
-    let Context { history, index, .. } = ctx;
-    let repeated = |(id, key): (KeyId, &KeyIndex)| Some((id, history.value(key.first_repeated()?)));
-    let retyped = |(id, key): (KeyId, &KeyIndex)| {
+/// The first value that is at one offset both as a number and as text.
+pub(crate) fn first_retyped(ctx: &Context<'_>) -> Option<(KeyId, i64)> {
+    ctx.index.keys().find_map(|(id, key)| {
         key.conflicts().find_map(|(_, slots)| {
-            let values = || slots.iter().map(|slot| history.value(key.value(Slot(*slot))));
+            let values = || slots.iter().map(|slot| ctx.value(key, Slot(*slot)));
             let number = values().find_map(|value| value.as_int())?;
             let text = Scalar::from(number.to_string());
             values().any(|value| value == text).then_some((id, number))
         })
-    };
-    OddValues { repeated: index.keys().find_map(repeated), retyped: index.keys().find_map(retyped) }
-});
+    })
+}

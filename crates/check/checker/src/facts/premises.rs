@@ -70,7 +70,6 @@ impl Context<'_> {
                 rows.filter(|(read, sent)| read < sent).map(|(_, sent)| self.history.index(sent)),
             );
         }
-        sends.extend(self.history.pooled("early sends", sends.iter().copied().take(2).collect()));
         match sends.len() {
             0 => None,
             1 => self

@@ -1,19 +1,15 @@
 //! The reach of proofs: which cases a cause explains besides the one on which it was proved.
-//!
-//! Reaches pass between shards, so they number operations as the whole history does.
 
 use super::Context;
 use super::index::{KeyIndex, Slot};
 use crate::cold::Order;
-use crate::observations::Message;
 use perjury_history::KeyId;
 use perjury_model::Period;
 use rustc_hash::FxHashSet;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What is wrong with the record of a case. A proof that a record went missing does not explain a copy of it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Damage {
     /// A read did not return it.
     Missing,
@@ -31,12 +27,12 @@ impl Damage {
 }
 
 /// Some cases.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Reach {
     /// Those about the offsets from `first` to `last` of the proof's topic-partition. A log that was cut gives out its offsets
     /// again, so `writer` may say whose records are meant.
     Records { damage: Damage, first: i64, last: i64, writer: Option<usize> },
-    /// Those about the records of a transaction, in any topic-partition.
+    /// Those about the records of the transaction that ended in the row `writer`, in any topic-partition.
     Transaction { damage: Damage, writer: usize },
     /// The cases that rest on the offsets from `first` on of the proof's topic-partition, both before and after the log got another version
     /// at this time. They share the event with the proof, but a cause that they prove themselves comes first.
@@ -59,27 +55,19 @@ impl Reach {
         slot: Slot,
         offset: i64,
     ) -> Reach {
-        let writer = ctx.index.key(key).writer(slot).map(|row| ctx.history.number(row));
+        let writer = ctx.index.key(key).writer(slot);
         Reach::Records { damage, first: offset, last: offset, writer }
-    }
-
-    /// The transaction that ended in this row.
-    pub(crate) fn transaction(ctx: &Context<'_>, damage: Damage, row: usize) -> Reach {
-        Reach::Transaction { damage, writer: ctx.history.number(row) }
     }
 }
 
 /// What one finding reaches.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone)]
 pub(crate) struct Reached {
-    pub(crate) signature: String,
     /// What its proofs explain, each with the topic-partition of the case from which it follows.
     pub(crate) proved: Vec<(Option<KeyId>, Reach)>,
     /// What it takes only if no finding's proof explains it.
     pub(crate) possible: Vec<(Option<KeyId>, Reach)>,
 }
-
-impl Message for Reached {}
 
 /// What a case is about.
 #[derive(Debug, Clone, Copy)]
@@ -122,7 +110,7 @@ impl Subject {
             key,
             damage,
             offset: offset.or_else(|| table?.first_offset(slot?)),
-            writer: writer.map(|row| ctx.history.number(row)),
+            writer,
             digest: None,
             basis: None,
         }
@@ -159,7 +147,7 @@ impl Reaches {
         Reaches::indexed(findings, true)
     }
 
-    /// The same, but no proof reaches beyond its topic-partition. So it does not matter which others are in a shard.
+    /// The same, but no proof reaches beyond its topic-partition. So each topic-partition gets samples of its own.
     pub(crate) fn by_partition(findings: &[Reached]) -> Reaches {
         Reaches::indexed(findings, false)
     }

@@ -66,7 +66,7 @@ fn had_no_lasting_leader(ctx: &Context<'_>, stall: &Stall, timeouts_ms: u64) -> 
 }
 
 /// How long the rules about recovery and starvation wait, in milliseconds, where nobody has set a budget.
-pub(crate) const WAIT_MS: u64 = 60_000;
+const WAIT_MS: u64 = 60_000;
 
 /// From how many milliseconds on a wait is listed. Without a budget, a history that shows its recovery is judged by that alone.
 pub(crate) fn listed_from(ctx: &Context<'_>, budget_ms: Option<u64>) -> Option<u64> {

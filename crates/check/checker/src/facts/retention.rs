@@ -23,7 +23,6 @@ use crate::observations::{Field, HIGH_WATERMARK, Op, seeks, sought};
 use perjury_history::{Claim, Configuration, F, History, KeyId, Kind, Process};
 use perjury_spec::moves::{RETENTION_BY_AGE, RETENTION_BY_SIZE};
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::OnceLock;
@@ -39,7 +38,7 @@ const CLOCKS_NS: i64 = 1_000_000_000;
 const MOVED_CLOCKS_NS: i64 = 24 * 3_600 * 1_000_000_000;
 
 /// What the settings of the topics allow to delete.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Retention {
     /// After how many nanoseconds a record may be deleted; never if absent.
     age: Option<i64>,
@@ -485,10 +484,7 @@ fn old(ctx: &Context<'_>) -> FxHashMap<(KeyId, i64), i64> {
 /// See [`Beginnings::origin`]. A producer that does not choose timestamps takes them when it sends.
 fn origin(ctx: &Context<'_>, is_needed: bool) -> Option<i64> {
     let has_timestamps = ctx.overall.newest.is_some() || ctx.history.says(Field::RecordTs);
-    if !has_timestamps
-        || !ctx.promises.retention.has_age_limit()
-        || !ctx.history.holds_anywhere("has old records", is_needed)
-    {
+    if !has_timestamps || !ctx.promises.retention.has_age_limit() || !is_needed {
         return None;
     }
     let mut latest = None;
@@ -504,11 +500,7 @@ fn origin(ctx: &Context<'_>, is_needed: bool) -> Option<i64> {
     for (id, offset, ts) in ctx.producer_timestamps() {
         note(id, ctx.index.key(id).slot_at_offset(offset), Some(ts));
     }
-    ctx.history
-        .pooled("origin", Vec::from_iter(latest))
-        .into_iter()
-        .max()
-        .filter(|_| ctx.clock_doubt.is_none())
+    latest.filter(|_| ctx.clock_doubt.is_none())
 }
 
 /// The places of records with their producers' own timestamps, in the logs in which no other record has one that shows the present.

@@ -3,8 +3,7 @@
 use super::Context;
 use super::events::Event;
 use super::excuse::Excuse;
-use super::questions::Question;
-use crate::observations::{Message, Op};
+use crate::observations::Op;
 use perjury_history::{KeyId, Kind, MopRef};
 use perjury_model::faults::{Fault, ShareFetchEffect};
 use perjury_model::points::Points;
@@ -12,7 +11,6 @@ use perjury_model::{Answer, Period};
 use perjury_report::words;
 use perjury_spec::moves::LOCK_EXPIRY;
 use perjury_spec::share::{self, Acknowledged, Breach, Events, Limits, Record, Reply, State};
-use serde::{Deserialize, Serialize};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
@@ -48,9 +46,7 @@ pub(crate) fn records<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = Shared<'
 fn sends<'c>(ctx: &'c Context<'c>) -> impl Iterator<Item = (usize, KeyId, i64)> {
     ctx.history.client_ops(|op| op == Op::Send, |kind| kind == Kind::Ok).flat_map(move |row| {
         ctx.history.mops(row).filter_map(move |mop| match mop {
-            MopRef::Send { key, offset: Some(offset), .. } if ctx.index.owns(key) => {
-                Some((row, key, offset))
-            }
+            MopRef::Send { key, offset: Some(offset), .. } => Some((row, key, offset)),
             _ => None,
         })
     })
@@ -91,58 +87,37 @@ fn removal(ctx: &Context<'_>, one: &Shared<'_>) -> Option<Excuse> {
     ctx.emptied(one.id, key.index_from(one.offset), one.record.passed?.0)
 }
 
-/// How many records ended in each way.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Account {
-    sent: u64,
-    accepted: u64,
-    rejected: u64,
-    at_limit: u64,
-    passed: u64,
-    repeated: u64,
-    unjudged: u64,
-}
-
-impl Message for Account {}
-
-pub(crate) const ACCOUNT: Question<(), Account> = Question::new("share group", |ctx, ()| {
-    let (mut all, limits) =
-        (Account { sent: sends(ctx).count() as u64, ..Account::default() }, limits(ctx));
-    for Shared { record, .. } in records(ctx) {
-        all.repeated += u64::from(record.deliveries.len() > 1);
-        match record.state(limits) {
-            State::Settled(Acknowledged::Accept) => all.accepted += 1,
-            State::Settled(_) => all.rejected += 1,
-            State::AtLimit => all.at_limit += 1,
-            State::Passed => all.passed += 1,
-            State::Open => {}
-        }
-    }
-    let mut unjudged = Vec::from_iter(
+/// How many records had a breach that something may explain.
+fn unjudged(ctx: &Context<'_>) -> u64 {
+    let mut all = Vec::from_iter(
         breaches(ctx).filter(|(.., excuse)| excuse.is_some()).map(|(one, ..)| (one.id, one.offset)),
     );
-    unjudged.dedup();
-    Account { unjudged: unjudged.len() as u64, ..all }
-});
+    all.dedup();
+    all.len() as u64
+}
 
 /// The fates in a sentence, and why they are not all known.
 pub(crate) fn account(ctx: &Context<'_>) -> (String, Option<String>) {
-    let shards = Vec::from_iter(ctx.gather(&ACCOUNT));
-    let sum = |figure: fn(&Account) -> u64| shards.iter().map(figure).sum::<u64>();
-    let (sent, unjudged) = (sum(|one| one.sent), sum(|one| one.unjudged));
-    let done = [
-        sum(|one| one.accepted),
-        sum(|one| one.rejected),
-        sum(|one| one.at_limit),
-        sum(|one| one.passed),
-    ];
+    let (sent, unjudged, limits) = (sends(ctx).count() as u64, unjudged(ctx), limits(ctx));
+    let [mut accepted, mut rejected, mut at_limit, mut passed, mut repeated] = [0u64; 5];
+    for Shared { record, .. } in records(ctx) {
+        repeated += u64::from(record.deliveries.len() > 1);
+        match record.state(limits) {
+            State::Settled(Acknowledged::Accept) => accepted += 1,
+            State::Settled(_) => rejected += 1,
+            State::AtLimit => at_limit += 1,
+            State::Passed => passed += 1,
+            State::Open => {}
+        }
+    }
+    let done = [accepted, rejected, at_limit, passed];
     let (open, [accepted, rejected, at_limit, passed]) =
         (sent - done.iter().sum::<u64>(), done.map(words::count));
     let mut told = format!(
         "Of {} records the share group accepted {accepted}, rejected {rejected} and passed over {passed}; {at_limit} reached the delivery limit. \
          It received {} more than once.",
         words::count(sent),
-        words::count(sum(|one| one.repeated))
+        words::count(repeated)
     );
     if unjudged > 0 {
         let count = words::counted(unjudged, "record", "records");

@@ -1,6 +1,4 @@
 //! What takes every row of a history and none of its tables: counts, coverage, and how sends went on after the faults.
-//!
-//! The surveys of consecutive pieces add up to that of the whole.
 
 use super::availability::Progress;
 use super::counts::{self, OkOps};
@@ -11,18 +9,15 @@ use crate::report::Counts;
 use perjury_history::Kind;
 use perjury_model::Period;
 use rustc_hash::FxHashMap;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The survey of a history, or of a piece of one.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+/// The survey of a history.
+#[derive(Debug, Default)]
 pub(crate) struct Survey {
-    /// How many operations clients invoked.
-    invocations: u64,
     /// The times of the first and the last row of a client.
     first_time: Option<i64>,
     last_time: Option<i64>,
-    /// The outcomes and errors of those that completed.
+    /// The outcomes and errors of operations.
     pub(crate) counts: Counts,
     pub(crate) ok: OkOps,
     /// How many operations there are of each kind that the plan demands.
@@ -41,27 +36,11 @@ impl Survey {
             first_time: rows.clone().find_map(time_of_client),
             last_time: rows.rev().find_map(time_of_client),
             calm_errors: calm_errors(history, around),
-            invocations: history.client_rows(|_| true, |kind| kind == Kind::Invoke).count() as u64,
-            counts: counts::completions(history),
+            counts: counts::operations(history),
             ok: OkOps::count(history, &bands(around)),
             demanded: history.demands().iter().map(|one| history.done(one)).collect(),
             progress: Progress::after_faults(history, around),
         }
-    }
-
-    /// Adds the survey of the rows that follow.
-    pub(crate) fn append(&mut self, next: Survey) {
-        self.invocations += next.invocations;
-        self.first_time = self.first_time.or(next.first_time);
-        self.last_time = next.last_time.or(self.last_time);
-        counts::add(&mut self.counts, next.counts);
-        self.ok.add(next.ok);
-        self.demanded.resize(next.demanded.len(), 0);
-        self.demanded.iter_mut().zip(next.demanded).for_each(|(all, more)| *all += more);
-        self.progress.append(next.progress);
-        next.calm_errors
-            .into_iter()
-            .for_each(|(code, count)| *self.calm_errors.entry(code).or_default() += count);
     }
 
     /// When clients were at work; always, if their rows have no times.
@@ -73,17 +52,12 @@ impl Survey {
     pub(crate) fn progress_of_clients(&self) -> Progress {
         if self.progress.healed < self.first_time { Progress::default() } else { self.progress }
     }
-
-    /// How many operations the whole history has.
-    pub(crate) fn operations(&self, history: &Recording<'_>) -> u64 {
-        self.invocations.max(history.operations())
-    }
 }
 
 fn calm_errors(history: &Recording<'_>, around: &FaultTimeline) -> BTreeMap<String, u64> {
     let (mut all, is_asked) =
         (BTreeMap::new(), history.recorder == Recorder::Perjury && !around.is_watch);
-    // A piece may lack the invocation, so an error counts as a fault's for as long as a request takes to time out.
+    // A timeout counts as a fault's for as long as a request takes to time out.
     const TIMEOUT_NS: i64 = 15_000_000_000;
     let is_meant =
         |op: Op| is_asked && matches!(op, Op::Send | Op::Poll | Op::Txn | Op::ShareFetch);

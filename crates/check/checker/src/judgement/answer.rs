@@ -4,22 +4,19 @@ use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::fates::{Damaged, Proof};
 use crate::facts::promises::Promises;
-use crate::facts::questions::Question;
 use crate::facts::retention::Retention;
 use crate::ledger::{Answer, Fates};
 use crate::names;
 use crate::observations::FaultPhrases;
-use crate::observations::Message;
 use crate::phrases::{OF_LOSS, duplicated, lost, tone};
 use crate::report::{Judgement, Report};
 use crate::words;
 use perjury_history::Acks;
 use perjury_report::harm::{self, Harm};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// A setting under which Kafka may lose or duplicate records.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Weakness {
     NoAcks,
     LeaderAcks,
@@ -93,7 +90,7 @@ impl Weakness {
 }
 
 /// How many damaged records of one kind the configuration allows, and by which settings.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 struct Allowance {
     records: u64,
     by: BTreeSet<Weakness>,
@@ -122,7 +119,7 @@ impl Allowance {
 }
 
 /// The damage that the configuration allows, judged record by record.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Allowances {
     lost: Allowance,
     duplicated: Allowance,
@@ -130,13 +127,8 @@ pub(crate) struct Allowances {
     in_the_way: BTreeSet<Weakness>,
 }
 
-impl Message for Allowances {}
-
-pub(crate) const ALLOWANCES: Question<(), Allowances> =
-    Question::new("allowances", |ctx, ()| Allowances::of_shard(ctx));
-
 impl Allowances {
-    fn of_shard(ctx: &Context<'_>) -> Self {
+    pub(crate) fn find(ctx: &Context<'_>) -> Self {
         let mut own = Allowances::default();
         for key in ctx.fates() {
             for record in &key.lost {
@@ -162,16 +154,6 @@ impl Allowances {
             }
         }
         own
-    }
-
-    /// Those of all shards.
-    pub(crate) fn find(ctx: &Context<'_>) -> Self {
-        ctx.gather(&ALLOWANCES).fold(Allowances::default(), |mut all, shard| {
-            all.lost.add(shard.lost.records, shard.lost.by);
-            all.duplicated.add(shard.duplicated.records, shard.duplicated.by);
-            all.in_the_way.extend(shard.in_the_way);
-            all
-        })
     }
 
     /// What is lost and what is duplicated, each with what allows it: "3,512 acknowledged records lost, which acks=1 allows".

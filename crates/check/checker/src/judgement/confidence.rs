@@ -15,13 +15,10 @@
 //! to exclude anything.
 
 use crate::facts::Context;
-use crate::facts::questions::Question;
 use crate::ledger::Fates;
-use crate::observations::Message;
 use crate::report::Confidence;
 use crate::words;
 use perjury_history::Kind;
-use serde::{Deserialize, Serialize};
 use statrs::distribution::{Beta, ContinuousCDF};
 
 /// The fewest trials for which a bound is stated: with fewer, it would not even exclude a bug that strikes one time in ten.
@@ -30,7 +27,7 @@ const TRIALS_MIN: u64 = 30;
 const TAIL: f64 = 0.025;
 
 /// The acknowledged writes that belong to one fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Cluster {
     /// How many were acknowledged.
     pub(crate) acknowledged: u64,
@@ -41,21 +38,6 @@ pub(crate) struct Cluster {
 /// The acknowledged writes by witnessed fault, in the order of the faults' ends. Without a witnessed fault that ended
 /// there are none.
 pub(crate) fn clusters(ctx: &Context<'_>) -> Vec<Cluster> {
-    let sum = |(a, b): (Cluster, Cluster)| Cluster {
-        acknowledged: a.acknowledged + b.acknowledged,
-        lost: a.lost + b.lost,
-    };
-    let all =
-        ctx.gather(&CLUSTERS).reduce(|all, shard| all.into_iter().zip(shard).map(sum).collect());
-    all.into_iter().flatten().filter(|cluster| cluster.acknowledged > 0).collect()
-}
-
-impl Message for Cluster {}
-
-pub(crate) const CLUSTERS: Question<(), Vec<Cluster>> =
-    Question::new("clusters", |ctx, ()| of_shard(ctx));
-
-fn of_shard(ctx: &Context<'_>) -> Vec<Cluster> {
     let around = ctx.around;
     let witnessed = around.model.faults.timeline().iter().filter(|f| f.witnessed);
     let mut ends: Vec<i64> = witnessed.filter_map(|f| around.end_of(f)).collect();
@@ -81,6 +63,7 @@ fn of_shard(ctx: &Context<'_>) -> Vec<Cluster> {
             all[at].lost += 1;
         }
     }
+    all.retain(|cluster| cluster.acknowledged > 0);
     all
 }
 

@@ -27,7 +27,6 @@ use crate::facts::excuse::Need;
 use crate::facts::executions::Opinion;
 use crate::facts::index::Slot;
 use crate::facts::losses;
-use crate::facts::questions::Question;
 use crate::facts::survey::Survey;
 use crate::names;
 use crate::observations::{FaultTimeline, Recording, is_used, reads_count, writes_count};
@@ -75,15 +74,6 @@ impl CoverageCheck {
             self.reasons.push(ReasonDetail { code: code.into(), message: message.into() });
         }
     }
-}
-
-/// Why a shard proves nothing without the others; `None` for a history that is not a shard.
-pub(crate) fn lone_shard(history: &Recording<'_>) -> Option<ReasonDetail> {
-    let of = history.shard()?.of;
-    let message = format!(
-        "This is one of {of} shards of a history, and lacks the records of the others. Check the history itself."
-    );
-    Some(ReasonDetail { code: "part-of-a-history".into(), message })
 }
 
 /// Judges whether the history shows enough. `kafka` is false for general histories, of which sends, polls and final reads
@@ -193,8 +183,7 @@ fn whole(history: &Recording<'_>, around: &FaultTimeline, gate: &mut CoverageChe
     history.open_questions().for_each(|(code, message)| gate.reason(code, message));
     if let Some(row) = history.printed.unreadable {
         let message = format!(
-            "Event {} is no `{}` as Perjury makes them of printed files.",
-            history.number(row),
+            "Event {row} is no `{}` as Perjury makes them of printed files.",
             history.spelling(row)
         );
         gate.reason("unknown-function", message);
@@ -350,14 +339,11 @@ fn final_read(around: &FaultTimeline, gate: &mut CoverageCheck) {
 /// Were the final reads as complete as they say? Every topic-partition that was written to must have been read up to the last record that
 /// anybody ever saw below its target. Returns a sentence if that is not so.
 pub(crate) fn whole_reads(ctx: &Context<'_>) -> Option<String> {
-    let behind = Vec::from_iter(BTreeMap::from_iter(ctx.gather(&UNREAD).flatten()).into_values());
+    let behind = Vec::from_iter(BTreeMap::from_iter(unread(ctx)).into_values());
     let said = words::list_some(&behind, 8);
     let message = format!("The final reads claim to be complete, but are not: {said}.");
     (!behind.is_empty()).then_some(message)
 }
-
-pub(crate) const UNREAD: Question<(), Vec<(KeyId, String)>> =
-    Question::new("unread", |ctx, ()| unread(ctx));
 
 /// The topic-partitions that the final reads did not read in full, each with a phrase.
 fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
@@ -418,7 +404,7 @@ fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
 /// How many acknowledged records were skipped that compaction may have removed, if nobody says whether their topics are compacted, as a
 /// sentence.
 pub(crate) fn superseded(ctx: &Context<'_>) -> Option<String> {
-    let count: u64 = ctx.gather(&SUPERSEDED).sum();
+    let count = count_superseded(ctx);
     let message = format!(
         "{} read by nobody, and later records have the same keys: compaction removed them, or they are lost. Say which applies: --config \
          cleanup.policy=compact, or delete.",
@@ -427,7 +413,7 @@ pub(crate) fn superseded(ctx: &Context<'_>) -> Option<String> {
     (count > 0).then_some(message)
 }
 
-pub(crate) const SUPERSEDED: Question<(), u64> = Question::new("superseded", |ctx, ()| {
+fn count_superseded(ctx: &Context<'_>) -> u64 {
     if !ctx.may_be_compacted {
         return 0;
     }
@@ -445,9 +431,9 @@ pub(crate) const SUPERSEDED: Question<(), u64> = Question::new("superseded", |ct
         count += unread.filter(is_open).count() as u64;
     }
     count
-});
+}
 
-pub(crate) const BEFORE_STARTS: Question<(), u64> = Question::new("before starts", |ctx, ()| {
+fn count_before_starts(ctx: &Context<'_>) -> u64 {
     let is_asked =
         ctx.options.contract == Contract::Kafka && ctx.options.rules.looks_for(names::LOST_WRITE);
     if !is_asked || ctx.history.is_run() {
@@ -457,11 +443,11 @@ pub(crate) const BEFORE_STARTS: Question<(), u64> = Question::new("before starts
     let opinions = ctx.opinions(doubtful.iter().map(|(id, _)| *id).collect());
     let is_legal = |id| matches!(opinions.get(id), Some(Opinion::Explained { ruling, .. }) if ruling.need.is_none());
     doubtful.iter().filter(|(id, _)| !is_legal(id)).map(|(_, count)| count).sum()
-});
+}
 
 /// Why it is open whether records before a consumer's first one are lost. A run of Perjury has a final read, which settles that.
 pub(crate) fn unstated_start(ctx: &Context<'_>) -> Option<String> {
-    let count: u64 = ctx.gather(&BEFORE_STARTS).sum();
+    let count = count_before_starts(ctx);
     let remedy = match ctx.promises.config.from_beginning {
         None => "Say where consumers start: --config auto.offset.reset=earliest, or latest",
         Some(_) => "Record where it started: give its assign seek_to_beginning, or an offset",

@@ -1,4 +1,4 @@
-//! The judged cases of one anomaly: exact counts, and the examples that tell most. Those of shards add up to those of the whole.
+//! The judged cases of one anomaly: exact counts, and the examples that tell most.
 
 use crate::cold::{Gather, Order};
 use crate::facts::Context;
@@ -6,17 +6,15 @@ use crate::facts::events::Event;
 use crate::facts::excuse::{Need, Ruling};
 use crate::facts::executions::Unsearched;
 use crate::ledger::{Place, Spans};
-use crate::observations::{Message, Renumber};
 use crate::phrases::{places_of, ranked};
 use crate::report::{Example, Judgement};
 use crate::rules::Unit;
 use crate::rules::cases::{Cases, Extent, Grounds};
 use perjury_history::{History, KeyId};
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a case means for the verdict, the worst first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Standing {
     Violation,
     /// Only something that the history does not say explains it.
@@ -30,8 +28,8 @@ impl Standing {
     }
 }
 
-/// The least tells most. Cases of equal rank are in one shard, so that their order does not depend on how many there are.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// The least tells most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     standing: Standing,
     /// What it would be by its own excuse alone.
@@ -42,7 +40,7 @@ struct Rank {
 }
 
 /// A case that the report lists.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
 pub(super) struct Listed {
     rank: Rank,
     pub(super) example: Example,
@@ -50,7 +48,7 @@ pub(super) struct Listed {
 }
 
 /// What a rule found, and what the judge made of it.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub(crate) struct Found {
     extents: Vec<(Standing, Option<KeyId>, Extent)>,
     pub(super) listed: Vec<Listed>,
@@ -148,7 +146,7 @@ impl Found {
             .filter_map(|(_, key, _)| *key)
     }
 
-    /// These and the cases of another shard, with at most `max` examples.
+    /// These and further cases, with at most `max` examples.
     pub(crate) fn merge(mut self, other: Found, max: usize) -> Self {
         self.extents.extend(other.extents);
         self.unsearched.extend(other.unsearched);
@@ -218,16 +216,4 @@ fn decisive_event(
         return Some(Event::Election);
     }
     is_needed(grounds.terms.unharmed()).then_some(Event::LostStorage)
-}
-
-impl Message for Found {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        for Listed { rank, example, .. } in &mut self.listed {
-            // The greatest number stands for no row, and ranks last everywhere.
-            if rank.row < usize::MAX {
-                rank.row = with(rank.row);
-            }
-            example.renumber(with);
-        }
-    }
 }

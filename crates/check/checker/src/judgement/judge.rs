@@ -6,18 +6,16 @@ use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Ruling};
 use crate::facts::executions::{self, Opinion, Unsearched};
 use crate::facts::promises::Promises;
-use crate::facts::questions::Question;
 use crate::facts::reach::Sorting;
 use crate::facts::terms::Terms;
-use crate::observations::{Message, Renumber, give_up, locked};
 use crate::options::Contract;
-use crate::par;
+use crate::par::{self, locked};
 use crate::report::Judgement::{Unspecified, Violation};
 use crate::rules::cases::{Cases, Grounds};
 use crate::rules::{Contents, RULES, Rule, impossible_answer};
 use perjury_history::{Claim, KeyId};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::panic::resume_unwind;
 
 const APART: &str =
     "The case rests on the order of operations of different clients, whose clocks may disagree.";
@@ -127,7 +125,7 @@ pub(crate) fn sorted(
     *locked(&ctx.sorting) = Some(sorting);
     let cases = par::attempt(|| (rule.detect)(ctx));
     *locked(&ctx.sorting) = None;
-    let mut cases = cases.unwrap_or_else(|panic| give_up(panic));
+    let mut cases = cases.unwrap_or_else(|panic| resume_unwind(Box::new(panic)));
     let opinions = opinions(ctx, [(rule, &cases)].into_iter());
     let mut ruling = |case: &Grounds| judge(ctx, rule, case, &mut |id| opinions.get(&id).cloned());
     for kind in &mut cases.0 {
@@ -155,26 +153,20 @@ fn is_exercised(ctx: &Context<'_>, rule: &Rule) -> bool {
 pub(super) fn running(ctx: &Context<'_>) -> Vec<&'static Rule> {
     let needs_all = asks_specification(ctx) && !ctx.history.is_shrunk();
     let is_needed = |rule: &&Rule| needs_all || ctx.options.rules.looks_for(rule.entry.name);
-    RULES.iter().filter(|rule| rule.applies_to(ctx.history)).filter(is_needed).collect()
+    RULES.iter().filter(|rule| (rule.applies_to)(ctx.history)).filter(is_needed).collect()
 }
 
-/// The judged cases of a shard. An error is the message of a panic.
-#[derive(Debug, Serialize, Deserialize)]
+/// The judged cases of a history. An error is the message of a panic.
+#[derive(Debug, Default)]
 pub(crate) struct Findings {
     /// Those of the [`running`] rules.
-    pub(super) of_rules: Vec<Result<Found, String>>,
+    pub(crate) of_rules: Vec<Result<Found, String>>,
     /// The impossible answers on the topic-partitions that these rules do not accuse.
-    pub(super) impossible: Option<Result<Found, String>>,
+    pub(crate) impossible: Option<Result<Found, String>>,
 }
 
-impl Message for Findings {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        self.of_rules.renumber(with);
-        self.impossible.renumber(with);
-    }
-}
-
-pub(crate) const FINDINGS: Question<(), Findings> = Question::new("findings", |ctx, ()| {
+/// Runs all rules, and judges their cases.
+pub(crate) fn findings(ctx: &Context<'_>) -> Findings {
     let rules = running(ctx);
     let detected =
         par::map(rules.len(), ctx.options.threads, |at| par::attempt(|| (rules[at].detect)(ctx)));
@@ -200,4 +192,4 @@ pub(crate) const FINDINGS: Question<(), Findings> = Question::new("findings", |c
         })
     });
     Findings { of_rules, impossible }
-});
+}

@@ -5,7 +5,6 @@ use super::found::Found;
 use crate::catalogue::{Clause, Entry};
 use crate::facts::Context;
 use crate::facts::excuse::Need;
-use crate::facts::questions::Question;
 use crate::observations::Recording;
 use crate::report::ClaimReport;
 use crate::rules::{Clock, Rule};
@@ -105,13 +104,10 @@ pub(super) fn opaque_note(history: &Recording<'_>, row: usize) -> String {
     )
 }
 
-pub(crate) const RESTS_ON_OPAQUE: Question<(), bool> =
-    Question::new("rests on an opaque fault", |ctx, ()| ctx.model.faults.has_rested_on_opaque());
-
 /// Why the verdict is unknown if only a fault of an unknown name explains a case. Ask after all rules.
 pub(crate) fn opaque_fault(ctx: &Context<'_>) -> Option<String> {
     let row = ctx.model.faults.first_opaque()?;
-    ctx.gather(&RESTS_ON_OPAQUE).any(|does| does).then(|| {
+    ctx.model.faults.has_rested_on_opaque().then(|| {
         format!(
             "A case is legal only if the fault `{}` (event {}) stopped or cut off a broker, and that name is not known. Record faults \
              under names such as `kill`, `pause` and `partition`.",

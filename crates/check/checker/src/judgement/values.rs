@@ -2,15 +2,14 @@
 
 use super::coverage::CoverageCheck;
 use crate::facts::Context;
-use crate::facts::overall::ODD_VALUES;
+use crate::facts::overall::{first_repeated, first_retyped};
 use crate::options::Contract;
 use perjury_history::Claim;
 
 /// Whether sends and polls write their values alike. Otherwise every record would seem lost, and another one read in its place.
 pub(crate) fn are_comparable(ctx: &Context<'_>, coverage: &mut CoverageCheck) -> bool {
-    let Some(all) = coverage.guarded("index", || ctx.gather(&ODD_VALUES)) else { return false };
-    let retyped =
-        all.filter_map(|odd| odd.retyped).min().filter(|_| ctx.options.contract == Contract::Kafka);
+    let Some(retyped) = coverage.guarded("index", || first_retyped(ctx)) else { return false };
+    let retyped = retyped.filter(|_| ctx.options.contract == Contract::Kafka);
     let Some((key, value)) = retyped else { return true };
     let message = format!(
         "One record of {} has the value {value} as a number and as text: record the values of sends and polls in one form.",
@@ -22,7 +21,7 @@ pub(crate) fn are_comparable(ctx: &Context<'_>, coverage: &mut CoverageCheck) ->
 
 /// What several operations sent proves less about the cluster, and is a defect of a recorder that claims unique values.
 pub(crate) fn note_repeated(ctx: &Context<'_>, coverage: &mut CoverageCheck) {
-    let Some((key, value)) = &ctx.gather(&ODD_VALUES).filter_map(|odd| odd.repeated).min() else {
+    let Some((key, value)) = &first_repeated(ctx) else {
         return;
     };
     let key = ctx.key(*key);

@@ -3,7 +3,7 @@
 use super::coverage::CoverageCheck;
 use super::explain::SummaryWriter;
 use super::found::{Found, Listed};
-use super::judge::{self, Findings};
+use super::judge;
 use super::{answer, open};
 use crate::catalogue;
 use crate::facts::Context;
@@ -23,13 +23,13 @@ pub(crate) struct Entries<'a> {
 }
 
 impl Entries<'_> {
-    /// Enters what the rules found in all shards, and takes it out of these. Returns whether all of it is legal.
-    pub(crate) fn of_rules(&mut self, shards: &mut [Findings]) -> bool {
-        let mut shards = Vec::from_iter(shards.iter_mut().map(|shard| shard.of_rules.drain(..)));
+    /// Enters what each of the running rules found. Returns whether all of it is legal.
+    pub(crate) fn of_rules(&mut self, all: Vec<Result<Found, String>>) -> bool {
+        let mut all = all.into_iter();
         let (mut is_legal, mut unconfirmed) = (true, Vec::new());
         for rule in judge::running(self.ctx) {
-            let (name, found) =
-                (rule.entry.name, self.merged(rule, shards.iter_mut().filter_map(Iterator::next)));
+            let name = rule.entry.name;
+            let found = all.next().and_then(|found| self.coverage.noted(name, found));
             is_legal &= found.as_ref().is_some_and(Found::is_legal);
             if self.ctx.options.rules.looks_for(name) {
                 unconfirmed.extend(found.iter().flat_map(|found| &found.unsearched));
@@ -62,10 +62,13 @@ impl Entries<'_> {
 
     /// Enters what the specification says of the topic-partitions that no rule accuses. Only a history that `is_legal` so far has a note
     /// about those that were not searched.
-    pub(crate) fn of_specification(&mut self, shards: Vec<Findings>, is_legal: bool) {
+    pub(crate) fn of_specification(
+        &mut self,
+        found: Option<Result<Found, String>>,
+        is_legal: bool,
+    ) {
         let rule = &impossible_answer::RULE;
-        let Some(found) =
-            self.merged(rule, shards.into_iter().filter_map(|shard| shard.impossible))
+        let Some(found) = found.and_then(|found| self.coverage.noted(rule.entry.name, found))
         else {
             return;
         };
@@ -76,16 +79,6 @@ impl Entries<'_> {
             let verdict = self.enter(rule, rule.entry.name, found);
             self.report.analyses.insert(rule.entry.name.into(), verdict);
         }
-    }
-
-    fn merged(
-        &mut self,
-        rule: &Rule,
-        shards: impl Iterator<Item = Result<Found, String>>,
-    ) -> Option<Found> {
-        let all =
-            shards.reduce(|one, other| Ok(one?.merge(other?, self.ctx.options.examples_max)))?;
-        self.coverage.noted(rule.entry.name, all)
     }
 
     /// Returns the verdict of the analysis. Open cases become reasons of the whole.

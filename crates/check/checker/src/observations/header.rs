@@ -5,7 +5,7 @@ use super::foreign::own_effect;
 use crate::options::Budgets;
 use perjury_history::{Claim, Header, Scalar};
 use perjury_history::{
-    Configuration, Format, History, PROCESSES, Part, SHRUNK_FROM, Shard, VARIED_PAST_MS, formats,
+    Configuration, Format, History, PROCESSES, Part, SHRUNK_FROM, VARIED_PAST_MS, formats,
 };
 use perjury_model::faults::Effect;
 use perjury_report::catalogue::published::{JAVA, LIBRDKAFKA, System};
@@ -64,11 +64,6 @@ impl Recording<'_> {
     /// The configuration as the header states it.
     pub(crate) fn stated_config(&self) -> &Configuration {
         &self.header.config
-    }
-
-    /// Which shard of a history this is.
-    pub(crate) fn shard(&self) -> Option<Shard> {
-        self.header.shard
     }
 
     /// Which part of a longer history this is.

@@ -4,7 +4,6 @@
 //! of exact names, compared without case, a leading colon, `_` and `-`. A name that is in no table is *opaque*. It may withdraw a claim, so
 //! that a violation becomes unknown, and it never makes one legal.
 
-mod bearing;
 mod claims;
 mod clients;
 mod clocks;
@@ -17,21 +16,17 @@ mod foreign;
 mod header;
 mod keys;
 mod leaders;
-mod letters;
 mod members;
 mod moves;
 mod observed;
 mod operation;
-mod pool;
 mod printed;
 mod recording;
-mod share;
 mod topics;
 mod values;
 mod watched;
 mod witness;
 
-pub(crate) use bearing::{Bearing, ByExtra};
 pub(crate) use clients::{Levels, Settings, configuration};
 pub(crate) use clocks::Clocks;
 pub(crate) use deliveries::done;
@@ -45,7 +40,6 @@ pub(crate) use fields::{Field, RecordKey};
 pub(crate) use header::{Recorder, kafka_version};
 pub(crate) use keys::{is_renamed, is_used, topic, topic_of, unplaced_keys};
 pub(crate) use leaders::period;
-pub(crate) use letters::{Letter, Message, Renumber, Row, give_up};
 pub(crate) use members::Start;
 pub(crate) use moves::{
     Move, has_rebalance_log, moves, seeks, sought, sought_keys, sought_names, unsettles,
@@ -55,10 +49,8 @@ pub(crate) use observed::{
     Observed, asked_offsets, commits_without_offsets, is_confirmed,
 };
 pub(crate) use operation::{Op, has_data, is_client, reads_count, writes_count};
-pub(crate) use pool::{EVERYONE, Fact, least};
 pub(crate) use printed::Dump;
-pub(crate) use recording::{Recording, read, read_share};
-pub(crate) use share::{Asked, Details, Division, Reply, Share, each_key, hull, locked};
+pub(crate) use recording::{Recording, read};
 pub(crate) use topics::deleted_topics;
 pub(crate) use values::{Offsets, TimeLookup, keys, listed_names, peeked, time_lookups, told_end};
 pub(crate) use witness::{ClientCrash, EarlyStall, RecordedResponse, Witnessed};

@@ -1,6 +1,5 @@
 //! A history together with what its names mean and what its recorder guarantees.
 
-use super::Share;
 use super::deliveries::Deliveries;
 use super::printed::Printed;
 use super::{FaultTimeline, Op, Recorder};
@@ -23,20 +22,10 @@ pub(crate) struct Recording<'h> {
     pub(crate) printed: Printed,
     /// What the share group of the workload `share` received.
     pub(crate) deliveries: Deliveries,
-    /// Which rows of a larger history these are, in a check in stages.
-    pub(crate) share: Option<&'h Share<'h>>,
 }
 
 /// Reads a history: its operations and claims, and what nemesis and cluster say.
 pub(crate) fn read<'h>(history: &'h History, options: &Options) -> (Recording<'h>, FaultTimeline) {
-    read_share((history, None), options)
-}
-
-/// The same for what one task has of a history.
-pub(crate) fn read_share<'h>(
-    (history, share): (&'h History, Option<&'h Share<'h>>),
-    options: &Options,
-) -> (Recording<'h>, FaultTimeline) {
     let functions = (0..=u8::MAX).map_while(|id| history.f_of(id));
     let claims = Claims::of(&history.header).assuming(&options.assumed());
     let recorder = Recorder::of(history);
@@ -49,7 +38,6 @@ pub(crate) fn read_share<'h>(
         amid: claims,
         printed: Printed::default(),
         deliveries: Deliveries::default(),
-        share,
     };
     recording.deliveries = Deliveries::read(&recording);
     recording.printed = Printed::read(&recording);
@@ -74,6 +62,17 @@ impl Recording<'_> {
     #[inline]
     pub(crate) fn op(&self, row: usize) -> Op {
         self.ops[usize::from(self.f_id(row))]
+    }
+
+    /// The index of the event in this row, as sentences name it.
+    #[inline]
+    pub(crate) fn index(&self, row: usize) -> u64 {
+        self.first() + row as u64
+    }
+
+    /// The row of the event with this index.
+    pub(crate) fn row_at(&self, index: u64) -> Option<usize> {
+        usize::try_from(index.checked_sub(self.first())?).ok()
     }
 
     /// The function of a row as the history spells it, for sentences.

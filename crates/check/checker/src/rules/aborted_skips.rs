@@ -67,7 +67,7 @@ pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                         || !(ctx.may_be_moved() || ctx.may_be_gone(id, *slot, Some(row)))
                 });
                 if let Some((at, sent)) = passed.filter(|_| !is_counted) {
-                    tally.add(Case::new(ctx.at(row, id), &[sent.1, row]), (row, *at, *sent));
+                    tally.add(Case::new(row, id, &[sent.1, row]), (row, *at, *sent));
                 }
             }
         }

@@ -8,7 +8,6 @@ use crate::facts::index::Slot;
 use crate::facts::reach::{Sorting, Subject};
 use crate::facts::walk::Jump;
 use rustc_hash::FxBuildHasher;
-use serde::{Deserialize, Serialize};
 use std::hash::{BuildHasher, Hash};
 
 /// How many records of one skip decide its finding. Those that are lost have cases of their own.
@@ -34,7 +33,7 @@ pub(super) enum About<'a> {
 }
 
 /// What the harm of a finding is counted in. Many cases may be about one of these.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Unit {
     AbortedRecord,
     AbortedTransaction,
@@ -43,7 +42,7 @@ pub(crate) enum Unit {
     StuckGroup,
 }
 
-/// A number that tells these apart, in every shard alike.
+/// A number that tells these apart.
 pub(super) fn digest(what: impl Hash) -> i64 {
     FxBuildHasher.hash_one(what).cast_signed()
 }
@@ -56,9 +55,7 @@ impl Case<'_> {
             About::Place => record(None, self.offset),
             About::Offset(offset) => record(None, Some(offset)),
             About::Record(slot) => record(Some(slot), self.offset),
-            About::Transaction(row) => {
-                Subject { writer: Some(ctx.history.number(row)), ..record(None, None) }
-            }
+            About::Transaction(row) => Subject { writer: Some(row), ..record(None, None) },
             About::Torn(slot) => record(Some(slot), None),
             About::Either(_) | About::Reversed(_) | About::Skipped(_) => record(None, None),
         };
@@ -68,9 +65,8 @@ impl Case<'_> {
             _ => subject.offset,
         };
         let rows = self.rows.iter().filter(|row| **row < ctx.history.len());
-        let own = rows.fold(digest((rule.entry.name, self.key(), offset)), |all, row| {
-            digest((all, ctx.history.number(*row)))
-        });
+        let own = rows
+            .fold(digest((rule.entry.name, self.key(), offset)), |all, row| digest((all, *row)));
         Subject { digest: Some(own), basis: basis::of(ctx, self, subject), ..subject }
     }
 

@@ -5,7 +5,7 @@
 //! From the outages of all topic-partitions (see `facts::outages`): the longest around each fault, and the longest of all.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -24,7 +24,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -33,7 +33,6 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let at @ Some(_) = ctx.at(0, None) else { return Cases::default() };
     let (outages, limit) = (ctx.outages(), ns(ctx.promises.budgets.gap_ms.unwrap_or(30_000)));
     let of_faults =
         ctx.model.faults.timeline().iter().map(|fault| (Some(fault), outages.during(fault)));
@@ -42,7 +41,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         if let Some(outage) =
             outage.filter(|outage| ms(outage.ns) > ms(limit) && counted.insert(*outage))
         {
-            tally.add(Case::new(at, &[]).weight(-outage.ns), (fault, outage));
+            tally.add(Case::new(0, None, &[]).weight(-outage.ns), (fault, outage));
         }
     }
     tally.told(|(fault, outage)| example(ctx, fault, outage))

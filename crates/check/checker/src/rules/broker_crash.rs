@@ -4,7 +4,7 @@
 //! # How it is found
 //! From the exits of the processes that Perjury started (see `perjury_model::brokers`). In a watch, restarts are the operator's own.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::LoggedError],
@@ -34,7 +34,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for crash in ctx.model.brokers.crashes().iter().filter(|_| !ctx.around.is_watch) {
         let excuse = crash.bad_disk.map(|row| Excuse::unspecified(BAD_DISK, Event::Fault(row)));
-        tally.add(Case::new(ctx.at(crash.row, None), &[crash.row]).excuse(excuse), crash);
+        tally.add(Case::new(crash.row, None, &[crash.row]).excuse(excuse), crash);
     }
     tally.told(|&Crash { row, node, exit, ref last_error, .. }| {
         let logged = last_error.as_ref().map(|error| format!(" The last error that it logged was {error}."));

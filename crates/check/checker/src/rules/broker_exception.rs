@@ -4,7 +4,7 @@
 //! # How it is found
 //! From the stack traces in the history (see `perjury_model::brokers`). Each class and place is a finding of its own.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use perjury_model::brokers::Exception;
@@ -18,7 +18,7 @@ pub(crate) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -30,7 +30,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (mut tally, mut seen) = (Tally::new(ctx, RULE), BTreeSet::new());
     for one in ctx.model.brokers.exceptions() {
         let is_repeated = !seen.insert(signature(one));
-        tally.add(Case::new(ctx.at(one.row, None), &[one.row]).weight(is_repeated.into()), one);
+        tally.add(Case::new(one.row, None, &[one.row]).weight(is_repeated.into()), one);
     }
     tally.told(|one| {
         let mut example = ctx.note(None, None, [one.row], sentence(one));

@@ -3,25 +3,26 @@
 
 use super::about::{About, Unit};
 use super::descriptor::{Clock, Confirmation, Rule};
+use crate::facts::Context;
 use crate::facts::elections::Reach;
 use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::reach::{Damage, Sorting, Subject};
 use crate::facts::risks::Rows;
 use crate::facts::terms::Terms;
-use crate::facts::{At, Context};
 use crate::ledger::Spans;
-use crate::observations::locked;
+use crate::par::locked;
 use crate::report::Example;
 use perjury_history::KeyId;
 use rustc_hash::FxHashMap;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, BinaryHeap};
 
 /// One occurrence of an anomaly.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Case<'a> {
-    at: At,
+    /// Where it is. Cases of equal weight are ordered by this row.
+    row: usize,
+    key: Option<KeyId>,
     /// The rows of the operations that show it.
     pub(super) rows: &'a [usize],
     pub(super) offset: Option<i64>,
@@ -40,9 +41,10 @@ pub(crate) struct Case<'a> {
 }
 
 impl<'a> Case<'a> {
-    pub(super) fn new(at: At, rows: &'a [usize]) -> Self {
+    pub(super) fn new(row: usize, key: impl Into<Option<KeyId>>, rows: &'a [usize]) -> Self {
         Case {
-            at,
+            row,
+            key: key.into(),
             rows,
             offset: None,
             about: About::Place,
@@ -59,7 +61,7 @@ impl<'a> Case<'a> {
     }
 
     pub(super) fn key(&self) -> Option<KeyId> {
-        self.at?.1
+        self.key
     }
 
     /// With the offset that its example would name.
@@ -173,7 +175,7 @@ impl Grounds {
 }
 
 /// How many cases there are in one topic-partition, and where.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Extent {
     pub(crate) count: u64,
     /// How many of them have an offset.
@@ -253,7 +255,7 @@ struct Bulks<'c> {
 impl Bulks<'_> {
     /// Counts a case, and says where to keep its details: at the `free` place, or at that of a worse one.
     fn add(&mut self, case: &Case<'_>, free: usize) -> Option<usize> {
-        let (row, key) = case.at?;
+        let (row, key) = (case.row, case.key);
         let (mut class, mut weight, mut most, mut sorted) =
             (0, case.weight, self.ctx.options.examples_max, None);
         if let Some(sorting) = &self.sorting {

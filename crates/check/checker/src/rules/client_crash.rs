@@ -5,7 +5,7 @@
 //! From the last output of the driver, or from the thread in which librdkafka got a signal (see `observations::witness`). A process
 //! that ends in any other way leaves the run unknown.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
 use crate::catalogue::clients;
 use crate::facts::Context;
 use perjury_report::catalogue::published::LIBRDKAFKA;
@@ -17,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -28,7 +28,7 @@ pub(super) const RULE: Rule = Rule {
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for crash in &ctx.around.witnessed.crashes {
-        tally.add(Case::new(ctx.at(crash.row, None), &[crash.row]), crash);
+        tally.add(Case::new(crash.row, None, &[crash.row]), crash);
     }
     tally.told(|crash| {
         let driven = ctx.history.driven_library().unwrap_or("the library");

@@ -13,7 +13,7 @@ pub(super) const RULE: Rule = Rule { entry: &clients::CLIENT_FREEZE, detect, ..c
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for freeze in &ctx.around.witnessed.freezes {
-        tally.add(Case::new(ctx.at(freeze.row, None), &[freeze.row]), freeze);
+        tally.add(Case::new(freeze.row, None, &[freeze.row]), freeze);
     }
     tally.told(|freeze| {
         let library = ctx.history.driven_library().unwrap_or("the library");

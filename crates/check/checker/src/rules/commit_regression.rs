@@ -12,8 +12,7 @@
 //! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -37,7 +36,7 @@ pub(super) const RULE: Rule = Rule {
     ],
     clock: Clock::With(|ctx, case| super::commits(ctx, case.key(), None)),
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
     provers: &[Prover::OffsetsOverwritten, Prover::CommitBehind, Prover::CoordinatorLog],
@@ -102,9 +101,8 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for (before, seen) in answers(ctx) {
         if let Some((low, proof, excuse)) = regression(ctx, before, seen) {
-            let at = ctx.at_named(seen.row, &seen.at.1);
             tally.add(
-                Case::new(at, &[proof, seen.row])
+                Case::new(seen.row, ctx.key_named(&seen.at.1), &[proof, seen.row])
                     .about(seen.offset.map_or(About::Place, About::Offset))
                     .excuse(excuse),
                 (seen, low, proof),

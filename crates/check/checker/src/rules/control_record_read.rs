@@ -4,9 +4,7 @@
 //! # How it is found
 //! The reader of printed files looks each offset up, once it knows which part of a dump may be stale. One case for each printed record.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use perjury_history::printed::{HiddenRead, Remark};
@@ -18,7 +16,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.is_printed()),
+    applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -31,7 +29,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::MarkerRead(read) = remark else { continue };
         tally.add(
-            Case::new(ctx.at_named(*row, &read.key), &[*row]).offset(Some(read.offset)),
+            Case::new(*row, ctx.key_named(&read.key), &[*row]).offset(Some(read.offset)),
             (*row, read),
         );
     }

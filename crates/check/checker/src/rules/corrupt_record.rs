@@ -8,8 +8,8 @@
 //! same encoding.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope,
-    Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -27,7 +27,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Corruption],
@@ -71,10 +71,7 @@ fn other_keys<'a>(ctx: &Context<'a>, tally: &mut Tally<'a, Details<'a>>) {
     for (id, records) in differing.into_iter().filter(|(id, _)| intact.contains(id)) {
         for (slot, offset) in records {
             let Some(read) = ctx.index.key(id).first_read(slot) else { continue };
-            tally.add(
-                Case::new(ctx.at(read, id), &[read]).offset(offset),
-                (read, id, slot, offset, "key"),
-            );
+            tally.add(Case::new(read, id, &[read]).offset(offset), (read, id, slot, offset, "key"));
         }
     }
 }
@@ -92,7 +89,7 @@ fn look<'a>(
         }
         if let Some(slot) = ctx.index.key(group.key).slot_of_record(offset, value) {
             tally.add(
-                Case::new(ctx.at(i, group.key), &[i]).offset(offset),
+                Case::new(i, group.key, &[i]).offset(offset),
                 (i, group.key, slot, offset, what),
             );
         }

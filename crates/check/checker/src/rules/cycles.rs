@@ -13,9 +13,7 @@
 //!
 //! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::{self, Clause, Entry};
 use crate::facts::Context;
 use crate::facts::dependencies;
@@ -48,7 +46,7 @@ pub(super) fn rule(entry: &'static Entry) -> Rule {
             Clock::None
         },
         faults_since: Since::FirstUse,
-        scope: Scope::Partition,
+        applies_to: |_| true,
         confirmation: Confirmation::None,
         damage: Damage::Other,
         provers: &[],
@@ -68,7 +66,7 @@ pub(crate) fn search<'c>(ctx: &'c Context<'c>, budget: &mut dyn Budget) -> Cycle
         let Some(rule) = catalogue::entry(name).map(rule) else { return };
         let (_, tally) = all.entry(name).or_insert_with(|| (rule, Tally::new(ctx, rule)));
         let rows = Vec::from_iter(example.ops.iter().filter_map(|op| usize::try_from(*op).ok()));
-        tally.add(Case::new(Some((0, None)), &rows).excuse(excuse), example);
+        tally.add(Case::new(0, None, &rows).excuse(excuse), example);
     };
     for cycle in &findings.cycles {
         let mut example = example(ctx, &cycle.sentence, &cycle.ops);

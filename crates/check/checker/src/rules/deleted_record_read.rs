@@ -13,7 +13,7 @@
 //! shows all leaders and faults, and none of them can have deposed one.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::durability;
 use crate::cold::Gather;
@@ -33,7 +33,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Deletion],
@@ -84,7 +84,7 @@ fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             };
             let excuse = undone(ctx, deletion, ends.row).or_else(|| former_leader(deposed()?));
             tally.add(
-                Case::new(ctx.at_named(ends.row, &ends.key), &[deletion, ends.row]).excuse(excuse),
+                Case::new(ends.row, ctx.key_named(&ends.key), &[deletion, ends.row]).excuse(excuse),
                 (ends, beginning, below, deletion),
             );
         }
@@ -164,8 +164,7 @@ fn read<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                     let excuse = deleted_read(ctx, &ctx.key(id), deletion.0, row);
                     let case = (id, slot, offset, deletion, held.since(id), row);
                     tally.add(
-                        Case::new(ctx.at(row, id), &[deletion.0, held.since(id), row])
-                            .excuse(excuse),
+                        Case::new(row, id, &[deletion.0, held.since(id), row]).excuse(excuse),
                         case,
                     );
                 }

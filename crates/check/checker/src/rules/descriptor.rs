@@ -23,7 +23,8 @@ pub(crate) struct Rule {
     pub(crate) premises: &'static [Premise],
     pub(crate) clock: Clock,
     pub(crate) faults_since: Since,
-    pub(crate) scope: Scope,
+    /// Whether a history of this kind can show the anomaly at all.
+    pub(crate) applies_to: fn(&Recording<'_>) -> bool,
     pub(crate) confirmation: Confirmation,
     pub(crate) damage: Damage,
     /// What may prove the cause of a case, in the order in which they are asked.
@@ -78,15 +79,6 @@ pub(crate) enum Clock {
     Operations,
     /// That of its operations and of these rows.
     With(fn(&Context<'_>, &Case<'_>) -> Vec<usize>),
-}
-
-/// How much of a history the detector has to see.
-#[derive(Clone, Copy)]
-pub(crate) enum Scope {
-    /// A whole topic-partition, and what `observations::pool` brings of others.
-    Partition,
-    /// Everything. The rule applies only to such histories, and these are never divided. The test must hold for some piece of each.
-    History(fn(&Recording<'_>) -> bool),
 }
 
 /// Whether a case falls if an execution of Kafka explains its topic-partition.

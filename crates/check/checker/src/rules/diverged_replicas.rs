@@ -6,9 +6,7 @@
 //! before it (KIP-101). And an epoch has one leader, which writes each offset once. A case is a pair of batches that breaks either rule,
 //! once for each offset. Dumps that have no batch in common may be of two topics with one name, and are not compared.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::observations::Dump;
@@ -22,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.is_printed()),
+    applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -90,7 +88,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                     && counted.insert((key, offset))
                 {
                     tally.add(
-                        Case::new(ctx.at_named(*row, key), &[*row]).offset(Some(offset)),
+                        Case::new(*row, ctx.key_named(key), &[*row]).offset(Some(offset)),
                         (pair, common, offset),
                     );
                 }

@@ -5,9 +5,7 @@
 //! By the states of each record (`perjury_spec::share`): one case for each delivery that returns before the member with the previous one
 //! has begun to acknowledge it, and so soon that neither a lock nor a request can have timed out.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -20,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Polls, Premise::Logs],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.has_deliveries()),
+    applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -34,7 +32,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let Breach::HeldTwice(first, second) = breach else { continue };
         let rows = [sent, first.row, second.row];
         tally.add(
-            Case::new(ctx.at_named(second.row, key), &rows).offset(Some(offset)).excuse(excuse),
+            Case::new(second.row, ctx.key_named(key), &rows).offset(Some(offset)).excuse(excuse),
             (key, offset, rows),
         );
     }

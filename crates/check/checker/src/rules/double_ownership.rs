@@ -10,7 +10,7 @@
 //! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -26,7 +26,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Rebalance, Prover::CoordinatorLog],
@@ -41,7 +41,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for [first, second] in ctx.observed().ownership.assigned_twice() {
         if !has_left(ctx, first, second.row) && counted.insert((first.row, &first.key)) {
             let rows = [first.row, second.row];
-            let case = Case::new(ctx.at_named(second.row, &second.key), &rows);
+            let case = Case::new(second.row, ctx.key_named(&second.key), &rows);
             tally.add(case, (first, second, second.generation.unwrap_or_default()));
         }
     }
@@ -89,10 +89,8 @@ fn overlapping<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         if found.insert((overlap.assignment, &overlap.member)) {
             tally.add(
                 Case::new(
-                    ctx.at_named(
-                        overlap.row,
-                        &observed.ownership.assignments()[overlap.assignment].key,
-                    ),
+                    overlap.row,
+                    ctx.key_named(&observed.ownership.assignments()[overlap.assignment].key),
                     &[overlap.row],
                 ),
                 overlap,

@@ -10,8 +10,7 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Promise, Prover, Rule, Scope, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -36,7 +35,7 @@ pub(super) const RULE: Rule = Rule {
     premises: OF_COPIES,
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[Prover::Retry],
@@ -148,7 +147,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let weight = i64::from(!sender.is_some_and(|row| ctx.is_ok(row)));
             let first = offsets(ctx, (id, slot)).first().map(|(_, offset)| *offset);
             tally.add(
-                Case::new(ctx.at(row.unwrap_or(0), id), sender.as_slice())
+                Case::new(row.unwrap_or(0), id, sender.as_slice())
                     .offset(first)
                     .about(About::Record(slot))
                     .since(key.first_sent_at(slot))

@@ -5,9 +5,7 @@
 //! Follows each producer through each dump; one case for each offset at which such a batch begins. Sequence numbers wrap after 2³¹ − 1.
 //! A broker that has forgotten a producer accepts any sequence number, and it forgets one by the timestamp of its last batch.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -24,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.is_printed()),
+    applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -93,7 +91,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for ((key, offset), (pair, excuse)) in repetitions(ctx) {
         tally.add(
-            Case::new(ctx.at_named(pair[1].0, key), &[pair[0].0, pair[1].0])
+            Case::new(pair[1].0, ctx.key_named(key), &[pair[0].0, pair[1].0])
                 .offset(Some(offset))
                 .excuse(excuse),
             pair,

@@ -15,8 +15,7 @@
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -37,7 +36,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::Operations,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Markers, Prover::Rollback, Prover::CoordinatorLog],
@@ -134,7 +133,7 @@ fn behind_open(reads: &Reads<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'
             reported = Some(writer);
             let before = Before::Open(writer, key.offset_at(first));
             tally.add(
-                Case::new(ctx.at(read, id), &[read, writer]).about(About::Transaction(writer)),
+                Case::new(read, id, &[read, writer]).about(About::Transaction(writer)),
                 (id, slot, read, before),
             );
         }
@@ -177,7 +176,7 @@ fn above_stable(reads: &Reads<'_>, tally: &mut Tally<'_, Details>) {
                 && ctx.history.process(read) == ends.process.map(Process::Client);
             let deposed = (!own).then(|| ctx.perhaps_deposed(&ends.key, read, ends.row)).flatten();
             tally.add(
-                Case::new(ctx.at(ends.row, id), &[read, ends.row])
+                Case::new(ends.row, id, &[read, ends.row])
                     .about(About::Record(slot))
                     .excuse(deposed.and_then(former_leader)),
                 (id, slot, read, Before::Stable(ends.row, stable)),
@@ -206,7 +205,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 reversed(ctx, key, slot, has_commits.then(|| reads.first(id, slot)).flatten())
             {
                 tally.add(
-                    Case::new(ctx.at(read, id), &[read, before.row()]).about(About::Record(slot)),
+                    Case::new(read, id, &[read, before.row()]).about(About::Record(slot)),
                     (id, slot, read, before),
                 );
             }

@@ -19,8 +19,8 @@
 //! - *Committed without its outputs*: see `missing_outputs`.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
-    Tally, Unit, digest, missing_outputs,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Unit, digest, missing_outputs,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -47,7 +47,7 @@ pub(super) const RULE: Rule = Rule {
     ],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[
@@ -63,7 +63,7 @@ pub(super) const RULE: Rule = Rule {
 
 type At = (KeyId, Slot);
 
-/// An output with the row of the operation that derived it. Another shard may have its record.
+/// An output with the row of the operation that derived it.
 type Output = ((KeyId, Scalar), usize);
 
 /// Outputs that were read, in words.
@@ -91,27 +91,16 @@ impl Flow {
     fn several(&self) -> impl Iterator<Item = (&At, &Vec<Output>)> {
         self.outputs.iter().filter(|(_, all)| all.windows(2).any(|two| two[0].1 != two[1].1))
     }
-
-    /// The inputs that have one of these aborted outputs, with their other outputs.
-    fn redone<'f>(
-        &'f self,
-        exposed: &'f Received,
-    ) -> impl Iterator<Item = (&'f At, &'f Vec<Output>)> {
-        let aborted = self
-            .failed
-            .iter()
-            .filter(|(_, all)| all.iter().any(|(output, _)| exposed.contains_key(output)));
-        aborted.filter_map(|(input, _)| self.outputs.get_key_value(input))
-    }
-
-    /// The inputs from which only operations that failed derived something.
-    fn only_failed(&self) -> impl Iterator<Item = (&At, &Vec<Output>)> {
-        self.failed.iter().filter(|(input, _)| !self.outputs.contains_key(input))
-    }
 }
 
 fn find(ctx: &Context<'_>, (id, value): &(KeyId, Scalar)) -> Option<At> {
     Some((*id, ctx.index.key(*id).slot_of(ctx.history.value_id(value)?)?))
+}
+
+/// An output in words, if it was read.
+fn received(ctx: &Context<'_>, output: &(KeyId, Scalar)) -> Option<String> {
+    let (id, slot) = find(ctx, output)?;
+    ctx.index.key(id).first_read(slot).map(|_| ctx.placed(id, slot, None))
 }
 
 fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
@@ -158,28 +147,17 @@ fn derived<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     let flows = flows(ctx);
     let exposed = exposed(ctx);
-    let suspect = flows
-        .values()
-        .flat_map(|flow| flow.several().chain(flow.only_failed()).chain(flow.redone(&exposed)));
-    let read = ctx.history.looked_up(
-        "read outputs",
-        suspect.flat_map(|(_, outputs)| outputs).map(|(output, _)| output.clone()).collect(),
-        |output| {
-            let (id, slot) = find(ctx, output)?;
-            ctx.index.key(id).first_read(slot).map(|_| ctx.placed(id, slot, None))
-        },
-    );
     for (group, flow) in &flows {
-        let counted = after_aborts(ctx, (group, flow), [&exposed, &read], &mut tally);
-        twice(ctx, (group, flow), &read, &counted, &mut tally);
-        never(ctx, (group, flow), &read, &mut tally);
+        let counted = after_aborts(ctx, (group, flow), &exposed, &mut tally);
+        twice(ctx, (group, flow), &counted, &mut tally);
+        never(ctx, (group, flow), &mut tally);
     }
     tally.told(move |case| example(ctx, &case))
 }
 
-/// The records of aborted transactions that read_committed consumers received, in all shards.
+/// The records of aborted transactions that read_committed consumers received.
 fn exposed(ctx: &Context<'_>) -> Received {
-    let mut own = Vec::new();
+    let mut all = Received::new();
     for (id, key) in ctx.index.keys() {
         for slot in key.slots_with(Sign::Refused).filter(|slot| !key.was_sent_again(*slot)) {
             let level =
@@ -189,32 +167,35 @@ fn exposed(ctx: &Context<'_>) -> Received {
             if level == Some(IsolationLevel::ReadCommitted)
                 && key.writer(slot).is_some_and(is_aborted)
             {
-                own.push(((id, ctx.value(key, slot)), ctx.placed(id, slot, None)));
+                all.insert((id, ctx.value(key, slot)), ctx.placed(id, slot, None));
             }
         }
     }
-    ctx.history.pooled("aborted outputs", own).into_iter().collect()
+    all
 }
 
 /// Returns the inputs of the cases that it adds.
 fn after_aborts(
     ctx: &Context<'_>,
     (group, flow): (&str, &Flow),
-    [exposed, read]: [&Received; 2],
+    exposed: &Received,
     tally: &mut Tally<'_, Details>,
 ) -> BTreeSet<At> {
-    let among = |all: &Received, (output, row): &Output| Some((all.get(output)?.clone(), *row));
     let mut counted = BTreeSet::new();
     for (input, failed) in &flow.failed {
-        let mut aborted = failed.iter().filter_map(|one| among(exposed, one));
+        let mut aborted =
+            failed.iter().filter_map(|(output, row)| Some((exposed.get(output)?.clone(), *row)));
         let Some(first) = aborted.next() else { continue };
-        let others =
-            flow.outputs.get(input).into_iter().flatten().filter_map(|one| among(read, one));
+        let others = flow
+            .outputs
+            .get(input)
+            .into_iter()
+            .flatten()
+            .filter_map(|(output, row)| Some((received(ctx, output)?, *row)));
         if let Some(second) = aborted.chain(others).find(|other| other.1 != first.1) {
             let (rows, harms) =
                 ([first.1, second.1], [(Unit::RepeatedInput, digest((group, input)))]);
-            let case =
-                Case::new(ctx.at(second.1, input.0), &rows).about(About::Transaction(first.1));
+            let case = Case::new(second.1, input.0, &rows).about(About::Transaction(first.1));
             tally.add(case.harming(&harms), Details::Twice(*input, first, second));
             counted.insert(*input);
         }
@@ -225,7 +206,6 @@ fn after_aborts(
 fn twice(
     ctx: &Context<'_>,
     (group, flow): (&str, &Flow),
-    read: &Received,
     counted: &BTreeSet<At>,
     tally: &mut Tally<'_, Details>,
 ) {
@@ -244,8 +224,7 @@ fn twice(
             asked_offsets(ctx.history, row).and_then(|offsets| offsets.of(&at.1)) > offset
         };
         let committed = outputs.iter().filter(|(_, row)| ctx.index.must_have_committed(*row));
-        let mut seen =
-            committed.filter_map(|(output, row)| Some((read.get(output)?.clone(), *row)));
+        let mut seen = committed.filter_map(|(output, row)| Some((received(ctx, output)?, *row)));
         let Some(first) = seen.next().filter(|first| has_position(first.1)) else { continue };
         let is_twice = |row: usize| {
             row != first.1 && !is_again(first.1, row) && !was_kept(ctx, *input, first.1, row)
@@ -253,7 +232,7 @@ fn twice(
         if let Some(second) = seen.find(|other| is_twice(other.1)) {
             let (rows, harms) =
                 ([first.1, second.1], [(Unit::RepeatedInput, digest((group, input)))]);
-            let mut case = Case::new(ctx.at(second.1, input.0), &rows).harming(&harms);
+            let mut case = Case::new(second.1, input.0, &rows).harming(&harms);
             // An input that is in its log twice is processed once for each copy.
             if ctx.index.key(input.0).places(input.1).len() > 1 {
                 case = case.about(About::Record(input.1)).damage(Damage::Misplaced);
@@ -284,12 +263,7 @@ fn was_moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> bool {
     ctx.moving(ctx.history.process(until), from..until).iter().any(|row| is_moved(ctx, key, *row))
 }
 
-fn never(
-    ctx: &Context<'_>,
-    (group, flow): (&str, &Flow),
-    read: &Received,
-    tally: &mut Tally<'_, Details>,
-) {
+fn never(ctx: &Context<'_>, (group, flow): (&str, &Flow), tally: &mut Tally<'_, Details>) {
     for (id, (end, row)) in &flow.consumed {
         let key = ctx.index.key(*id);
         let own = (*id, Slot(0))..=(*id, Slot(u32::MAX));
@@ -303,7 +277,7 @@ fn never(
             let committed = key.writer(slot).is_some_and(|w| ctx.index.must_have_committed(w));
             let failed = flow.failed.get(&(*id, slot));
             let missing = !flow.outputs.contains_key(&(*id, slot))
-                && !failed.into_iter().flatten().any(|(output, _)| read.contains_key(output));
+                && !failed.into_iter().flatten().any(|(output, _)| received(ctx, output).is_some());
             let is_left_out =
                 failed.is_none() && given.is_some_and(|given| given.next_missing(place) > place);
             if missing
@@ -313,7 +287,7 @@ fn never(
                 && !ctx.may_be_gone(*id, slot, Some(*row))
             {
                 tally.add(
-                    Case::new(ctx.at(*row, *id), &[*row])
+                    Case::new(*row, *id, &[*row])
                         .offset(Some(key.offset_at(place)))
                         .damage(Damage::Missing),
                     Details::Never((*id, slot), *row, *end),

@@ -5,9 +5,7 @@
 //! By the states of each record (`perjury_spec::share`): one case for each record with a delivery count above the limit, or with a delivery
 //! after as many confirmed releases as the limit.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -20,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Polls, Premise::Logs],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.has_deliveries()),
+    applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -33,7 +31,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
         let Breach::BeyondLimit(one) = breach else { continue };
         tally.add(
-            Case::new(ctx.at_named(one.row, key), &[sent, one.row])
+            Case::new(one.row, ctx.key_named(key), &[sent, one.row])
                 .offset(Some(offset))
                 .excuse(excuse),
             (key, offset, sent, one),

@@ -10,7 +10,7 @@
 
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Scope, Since, Tally, Unit, digest,
+    Since, Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -31,7 +31,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Exposed,
     provers: &[Prover::MissedMarker, Prover::Markers, Prover::CoordinatorLog],
@@ -172,14 +172,14 @@ fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                     open => open,
                 };
             let harms = failed.filter(|_| writer.is_transaction).and_then(|row| {
-                let number = i64::try_from(ctx.history.number(row)).ok()?;
+                let number = i64::try_from(row).ok()?;
                 Some([
                     (Unit::AbortedRecord, digest((id, slot, offset))),
                     (Unit::AbortedTransaction, number),
                 ])
             });
             tally.add(
-                Case::new(ctx.at(i, id), &[failed.unwrap_or(i), i])
+                Case::new(i, id, &[failed.unwrap_or(i), i])
                     .offset(offset)
                     .about(About::Record(slot))
                     .harming(harms.as_slice().as_flattened())

@@ -18,7 +18,7 @@ pub(super) fn found<'c>(
     for passed in ctx.passed().iter().copied().filter(|p| p.class == class) {
         let offset = ctx.index.key(passed.key).first_offset(passed.slot);
         tally.add(
-            Case::new(ctx.at(passed.poll, passed.key), &[passed.proof, passed.poll])
+            Case::new(passed.poll, passed.key, &[passed.proof, passed.poll])
                 .offset(offset)
                 .reach(Reach::Record)
                 .about(About::Record(passed.slot))

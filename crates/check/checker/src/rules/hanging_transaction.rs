@@ -16,8 +16,7 @@
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally, Unit,
-    digest,
+    Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
 use crate::cold::Order;
@@ -39,7 +38,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Hanging, Prover::Rollback, Prover::CoordinatorLog],
@@ -123,7 +122,7 @@ fn in_dumps<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let excuse = excuse
                 .or_else(|| is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID)));
             tally.add(
-                Case::new(ctx.at_named(*row, &first.key), &[*row])
+                Case::new(*row, ctx.key_named(&first.key), &[*row])
                     .offset(Some(first.first))
                     .excuse(excuse),
                 case,
@@ -187,7 +186,7 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                             || is_open.then(|| Excuse::unless(Need::TransactionTimeout, UNSAID)),
                         );
                     tally.add(
-                        Case::new(ctx.at_named(ends.row, &ends.key), &[first.row, ends.row])
+                        Case::new(ends.row, ctx.key_named(&ends.key), &[first.row, ends.row])
                             .excuse(excuse),
                         (first, ends, stood),
                     );
@@ -240,7 +239,7 @@ fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 .then(|| Excuse::unless(Claim::AllProducers, OTHERS))
         };
         tally.add(
-            Case::new(ctx.at_named(last.row, &at.1), &[first.row, last.row])
+            Case::new(last.row, ctx.key_named(&at.1), &[first.row, last.row])
                 .harming(&[(Unit::StuckGroup, digest(&at.0))])
                 .excuse(Excuse::either(excuse, || forgotten_by_coordinator(ctx, first.row))),
             (first, last, stood),

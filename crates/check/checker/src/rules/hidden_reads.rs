@@ -26,7 +26,7 @@ pub(super) fn of_aborted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             None => continue,
         };
         tally.add(
-            Case::new(ctx.at_named(*row, &read.key), &[*row])
+            Case::new(*row, ctx.key_named(&read.key), &[*row])
                 .offset(Some(read.offset))
                 .excuse(excuse),
             (*row, read),

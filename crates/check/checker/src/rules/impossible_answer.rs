@@ -5,7 +5,7 @@
 //! By a search in the specification (see `facts::executions`), one case for each topic-partition. Nearly every violation is such an
 //! answer too, so this rule is asked last, and only about topic-partitions in which the others have found nothing.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::executions::Refutations;
@@ -21,7 +21,7 @@ pub(crate) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -33,7 +33,7 @@ pub(crate) fn cases<'c>(ctx: &'c Context<'c>, refutations: &Refutations) -> Case
     let mut tally = Tally::new(ctx, RULE);
     for &(id, result) in refutations {
         let Ok(refutation @ Refutation { row, offset, .. }) = result else { continue };
-        tally.add(Case::new(ctx.at(row, id), &[row]).offset(offset), (id, refutation));
+        tally.add(Case::new(row, id, &[row]).offset(offset), (id, refutation));
     }
     tally.told(|(id, refutation)| example(ctx, &ctx.key(id), refutation))
 }

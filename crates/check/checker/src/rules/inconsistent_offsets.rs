@@ -17,8 +17,8 @@
 
 use super::observe::Observations;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope,
-    Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -39,7 +39,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
         case.rows.iter().all(|row| {
             !matches!(ctx.history.op(*row), observations::Op::Peek | observations::Op::ShareFetch)
@@ -82,7 +82,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let row = slots.iter().filter_map(|s| ctx.index.key(id).writer(Slot(*s))).min();
         let at = Some(offset(id, index));
         tally.add(
-            Case::new(ctx.at(row.unwrap_or(0), id), row.as_slice())
+            Case::new(row.unwrap_or(0), id, row.as_slice())
                 .offset(at)
                 .since(sent(ctx.index.key(id), slots))
                 .until(shown(ctx.index.key(id), slots))
@@ -140,7 +140,7 @@ fn uncommitted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 && (!key.was_sent_again(other) || !ctx.may_lose);
             if is_taken && ctx.promises.durable(ctx.acks(row)) {
                 tally.add(
-                    Case::new(ctx.at(row, id), &[row])
+                    Case::new(row, id, &[row])
                         .offset(Some(offset))
                         .since(key.first_sent_at(other))
                         .until(shown(key, &[other.0])),
@@ -203,7 +203,7 @@ fn peeked<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         };
         *before = None;
         let rows = [row];
-        let case = Case::new(ctx.at(row, id), &rows).offset(Some(offset)).since(None).until(None);
+        let case = Case::new(row, id, &rows).offset(Some(offset)).since(None).until(None);
         tally.add(case.excuse(excuse), Peeked { key: id, offset, expected, given: (value, row) });
     }
     tally.told(move |case| peeked_example(ctx, &case))

@@ -5,9 +5,7 @@
 //! The walk compares neighbours of the concatenated reads of one operation. Keys in the operation's rebalance log are
 //! excused. A case is sound if the second offset is not above the first.
 
-use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Scope, Since, jumps,
-};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
@@ -19,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[],

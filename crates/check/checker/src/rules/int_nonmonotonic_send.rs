@@ -8,8 +8,7 @@
 //! duplicated record, the first copy counts.
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope, Since,
-    jumps,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since, jumps,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -22,7 +21,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[Prover::BatchOrder],

@@ -7,7 +7,7 @@
 //! aborted records either (see `aborted_skips`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope, Since,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since,
     aborted_skips, jumps,
 };
 use crate::catalogue::order;
@@ -21,7 +21,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::Fetch],

@@ -4,7 +4,7 @@
 //! # How it is found
 //! The walk compares neighbours of the sends of one operation.
 
-use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, jumps};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 
@@ -15,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],

@@ -4,9 +4,7 @@
 //! # How it is found
 //! The proxy checks each response, and records the invalid ones. `observations::witness` sets aside those that a fault explains.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::words;
@@ -19,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Response],
@@ -36,7 +34,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (Defect::OverlappingOffsets, Some([first, _])) => About::Offset(*first),
             _ => About::Place,
         };
-        tally.add(Case::new(ctx.at(one.row, key), &[one.row]).about(about), one);
+        tally.add(Case::new(one.row, key, &[one.row]).about(about), one);
     }
     tally.told(|one| {
         let InvalidResponse { key, offsets, count, .. } = &one.response;

@@ -19,7 +19,7 @@ fn tally<'c>(
     for jump in jumps {
         let rows = [jump.before as usize, jump.row as usize];
         let about = if jump.delta > 1 { About::Skipped(jump) } else { About::Reversed(jump) };
-        let case = Case::new(ctx.at(rows[1], jump.key), &rows).about(about);
+        let case = Case::new(rows[1], jump.key, &rows).about(about);
         tally.add(case.excuse(excuse(jump)).weight(-jump.delta.abs()), *jump);
     }
     tally

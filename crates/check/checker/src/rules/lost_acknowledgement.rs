@@ -6,7 +6,7 @@
 //! delivered again.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.has_deliveries()),
+    applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Acknowledgement],
@@ -41,7 +41,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             && let Some(again) = deliveries.iter().find(|one| one.row > ended)
         {
             let rows = [first, ended, again.row];
-            let case = Case::new(ctx.at_named(again.row, key), &rows).offset(Some(offset));
+            let case = Case::new(again.row, ctx.key_named(key), &rows).offset(Some(offset));
             tally.add(case, (key, offset, rows));
         }
     }

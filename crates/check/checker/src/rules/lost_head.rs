@@ -6,9 +6,7 @@
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
@@ -30,7 +28,7 @@ pub(super) const RULE: Rule = Rule {
     premises: OF_LOSS,
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Fetch],
@@ -54,7 +52,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let (Some(Proof::Start(seen)), Some(offset)) = (proof, offset) else { continue };
             let (rows, excuse) =
                 ([writer], ctx.promises.loss(ctx.acks(writer)).filter(|_| !was_read));
-            let case = Case::new(ctx.at(0, id), &rows)
+            let case = Case::new(0, id, &rows)
                 .offset(Some(offset))
                 .about(About::Record(slot))
                 .reach(Reach::of_start(ctx, key, seen))
@@ -90,7 +88,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let lost = || ctx.promises.loss(ctx.acks(acknowledged.filter(|_| !was_read)?));
             let excuse = ctx.beginnings().explain(ctx, id, record, Some(seen.row)).or_else(lost);
             tally.add(
-                Case::new(ctx.at(0, id), acknowledged.as_slice())
+                Case::new(0, id, acknowledged.as_slice())
                     .offset(Some(offset))
                     .since(key.first_sent_at(slot))
                     .until(Some(seen.row))

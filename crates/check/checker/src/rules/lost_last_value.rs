@@ -7,8 +7,8 @@
 //! durable.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
-    Unit, digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally, Unit,
+    digest,
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
@@ -27,7 +27,7 @@ pub(super) const RULE: Rule = Rule {
     premises: OF_LOSS,
     clock: Clock::With(|ctx, _| ctx.around.final_read.iter().map(|read| read.begin).collect()),
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Missing,
     provers: &[Prover::DiscardedTopic, Prover::Compaction, Prover::Failover, Prover::Fetch],
@@ -63,7 +63,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let was_read = key.was_polled(last.slot) && !key.was_sent_again(last.slot);
         let excuse = ctx.promises.loss(ctx.acks(last.row)).filter(|_| !was_read);
         tally.add(
-            Case::new(ctx.at(last.row, id), &rows)
+            Case::new(last.row, id, &rows)
                 .offset(last.offset)
                 .about(About::Record(last.slot))
                 .harming(

@@ -14,9 +14,7 @@
 //!
 //! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
@@ -33,7 +31,7 @@ pub(super) const RULE: Rule = Rule {
     premises: OF_LOSS,
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Markers, Prover::Fetch],
@@ -55,9 +53,8 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     let mut add = |one: Details, excuse| {
         let rows = [one.writer];
-        let case = Case::new(ctx.at(one.writer, one.id), &rows)
-            .offset(one.offset)
-            .about(About::Record(one.slot));
+        let case =
+            Case::new(one.writer, one.id, &rows).offset(one.offset).about(About::Record(one.slot));
         let case =
             case.reach(Reach::Record.if_replicated(ctx.was_replicated(one.writer, one.was_read)));
         tally.add(case.until(None).was_read(one.was_read).excuse(excuse), one);

@@ -4,7 +4,7 @@
 //! # How it is found
 //! The watch has recorded what shows that. A case is a record that the ledger has as lost for this reason (see `facts::fates`).
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::{Damaged, Proof};
@@ -17,7 +17,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::History(|history| history.has_lost_topic()),
+    applies_to: |history| history.has_lost_topic(),
     confirmation: Confirmation::None,
     damage: Damage::Missing,
     provers: &[],
@@ -31,7 +31,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for fates in ctx.fates() {
         for lost in fates.lost.iter().filter(|one| one.proof == Some(Proof::Topic)) {
             let rows = [lost.writer];
-            let case = Case::new(ctx.at(lost.writer, fates.id), &rows).offset(lost.offset);
+            let case = Case::new(lost.writer, fates.id, &rows).offset(lost.offset);
             tally.add(
                 case.about(About::Record(lost.slot)).was_read(lost.was_read),
                 (fates.id, *lost),

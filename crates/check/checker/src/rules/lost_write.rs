@@ -17,9 +17,7 @@
 //! A case is sound if the acknowledgement promised durability (the operation's own acks, if recorded), if it was given to this very
 //! operation or the operation is a transaction, and if no other operation sent the same value.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
@@ -38,7 +36,7 @@ pub(super) const RULE: Rule = Rule {
     premises: OF_LOSS,
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[
@@ -57,7 +55,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for case in ctx.lost().iter().copied() {
         let offset = ctx.index.key(case.key).first_offset(case.slot);
         tally.add(
-            Case::new(ctx.at(case.writer, case.key), &[case.writer])
+            Case::new(case.writer, case.key, &[case.writer])
                 .offset(offset)
                 .about(About::Record(case.slot))
                 .until(case.missed)

@@ -12,9 +12,7 @@
 //! An application may commit any offset, for example to read something again, even while its client commits automatically. So a case is
 //! sound only if such a client committed its own position, with no explicit offset.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::{Given, missing};
@@ -41,7 +39,7 @@ pub(super) const RULE: Rule = Rule {
     ],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -125,7 +123,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             if let Some((offset, slot)) = passed {
                 accepted.insert(&claim.at, claim.offset);
                 tally.add(
-                    Case::new(ctx.at(claim.row, id), &[claim.row]).excuse(excuse),
+                    Case::new(claim.row, id, &[claim.row]).excuse(excuse),
                     Details::Beyond(claim, id, slot, offset),
                 );
             } else if sought.is_none()
@@ -134,16 +132,16 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             {
                 accepted.insert(&claim.at, claim.offset);
                 tally.add(
-                    Case::new(ctx.at(claim.row, id), &[claim.row]).excuse(excuse),
+                    Case::new(claim.row, id, &[claim.row]).excuse(excuse),
                     Details::Nowhere(claim, end),
                 );
             }
         }
         let mine = own.entry((&claim.at, &claim.member, claim.generation)).or_insert(claim);
         if goes_back(ctx, mine, claim) {
-            let at = ctx.at_named(claim.row, &claim.at.1);
+            let id = ctx.key_named(&claim.at.1);
             tally.add(
-                Case::new(at, &[mine.row, claim.row]).excuse(excuse),
+                Case::new(claim.row, id, &[mine.row, claim.row]).excuse(excuse),
                 Details::Behind(claim, mine),
             );
         } else if mine.offset < claim.offset {

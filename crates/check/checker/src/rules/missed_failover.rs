@@ -25,7 +25,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 && stall.requests.is_some()
                 && control::refusals(stall, failover.period.from).next().is_none()
         }) {
-            tally.add(Case::new(ctx.at(*row, None), &[*row]), (one, failover));
+            tally.add(Case::new(*row, None, &[*row]), (one, failover));
         }
     }
     tally.told(|(EarlyStall { row, stall, .. }, Failover { dead, successes, period })| {

@@ -31,11 +31,7 @@ fn committed<'a>(ctx: &'a Context<'_>) -> BTreeMap<usize, &'a Committed> {
         }
     }
     // Otherwise the offset may be older than the history.
-    let names = all.values().map(|seen| seen.at.1.clone()).collect();
-    let new = ctx
-        .history
-        .looked_up("new logs", names, |name: &String| ctx.begins_empty(name).then_some(true));
-    all.retain(|_, seen| new.contains_key(&seen.at.1));
+    all.retain(|_, seen| ctx.begins_empty(&seen.at.1));
     all
 }
 
@@ -104,7 +100,7 @@ pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let excuse = unknown_members(ctx, &seen.at.0, (0, seen.row));
             for case in missing {
                 tally.add(
-                    Case::new(ctx.at(row, case.0), &[row, seen.row])
+                    Case::new(row, case.0, &[row, seen.row])
                         .about(About::Transaction(row))
                         .until(Some(read.end))
                         .excuse(excuse),

@@ -83,9 +83,7 @@ mod zombie_commit;
 mod zombie_write;
 
 pub(crate) use about::Unit;
-pub(crate) use descriptor::{Clock, Contents, Definite, Prover, Rule, Scope};
-pub(crate) use starved_partition::delivery_limit;
-pub(crate) use stuck_client::stuck_limit;
+pub(crate) use descriptor::{Clock, Contents, Definite, Prover, Rule};
 
 use self::about::{About, digest};
 pub(crate) use self::cases::TICK_NS;
@@ -95,7 +93,7 @@ use crate::facts::Context;
 use crate::facts::premises::Premise;
 use crate::facts::reach::Damage;
 use crate::facts::terms::Since;
-use crate::observations::{Field, Recording};
+use crate::observations::Field;
 use perjury_history::KeyId;
 use perjury_report::promise::Promise;
 
@@ -187,21 +185,6 @@ pub fn promises(anomaly: &str) -> &'static [Promise] {
             .map(cycles::rule)
     };
     listed.copied().or_else(of_cycles).map_or(&[], |rule| rule.promises)
-}
-
-impl Rule {
-    /// Whether a history of this kind can show the anomaly at all.
-    pub(crate) fn applies_to(&self, history: &Recording<'_>) -> bool {
-        match self.scope {
-            Scope::History(applies) => applies(history),
-            Scope::Partition => true,
-        }
-    }
-}
-
-/// Whether some rule has to see all of the history that has this piece.
-pub(crate) fn need_whole(piece: &Recording<'_>) -> bool {
-    RULES.iter().any(|rule| matches!(rule.scope, Scope::History(applies) if applies(piece)))
 }
 
 /// Whether invocations and completions give the order of these sends. A trace has no other.

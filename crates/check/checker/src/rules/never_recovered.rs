@@ -6,7 +6,7 @@
 //! From the sends that were invoked after the last heal. If none succeeded, there must have been ten.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -39,7 +39,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let until = progress.first_ok.or(progress.last_try.filter(|_| progress.tries >= TRIES_MIN));
     let took = until.map_or(0, |until| ctx.around.between(healed, until));
     if ms(took) > ms(ns(limit_ms)) {
-        tally.add(Case::new(ctx.at(0, None), &[]), took);
+        tally.add(Case::new(0, None, &[]), took);
     }
     tally.told(move |took| {
         let (tries, long) = (words::counted(progress.tries, "send", "sends"), duration(took));

@@ -4,9 +4,7 @@
 //! # How it is found
 //! One case for each such pair of neighbours in a replica's dump. The reader has told apart the dumps that were appended to one another.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 
@@ -17,7 +15,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.is_printed()),
+    applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -32,7 +30,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     {
         if next.first <= before.last {
             tally.add(
-                Case::new(ctx.at_named(*row, &next.key), &[*row]).offset(Some(next.first)),
+                Case::new(*row, ctx.key_named(&next.key), &[*row]).offset(Some(next.first)),
                 pair,
             );
         }

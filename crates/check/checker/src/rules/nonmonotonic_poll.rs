@@ -8,8 +8,7 @@
 //! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Scope, Since, jumps,
-    seeks,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, jumps, seeks,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -23,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[],

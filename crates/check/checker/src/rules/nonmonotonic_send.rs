@@ -12,8 +12,7 @@
 //! It is sound only with the claim `send-order`: threads that share a producer need not enqueue in the order of their invocations.
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Scope, Since,
-    jumps,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since, jumps,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -35,7 +34,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
     damage: Damage::Misplaced,
     provers: &[Prover::BatchOrder],

@@ -4,9 +4,7 @@
 //! # How it is found
 //! From recorded polls, and from the logs of verifiable share consumers. One case for each step back.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use perjury_history::printed::Remark;
@@ -18,7 +16,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.is_printed() || history.has_deliveries()),
+    applies_to: |history| history.is_printed() || history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -39,7 +37,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for (row, key, offsets, file) in printed.chain(recorded) {
         for [before, next] in offsets.array_windows().filter(|[before, next]| next <= before) {
             tally.add(
-                Case::new(ctx.at_named(row, key), &[row]).offset(Some(*next)),
+                Case::new(row, ctx.key_named(key), &[row]).offset(Some(*next)),
                 (row, key, file, before, next),
             );
         }

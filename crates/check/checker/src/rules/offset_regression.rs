@@ -11,8 +11,7 @@
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -35,7 +34,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Misplaced,
     provers: &[Prover::Leader, Prover::Markers, Prover::AnswerBeforeLoss],
@@ -108,14 +107,14 @@ fn ahead<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             .filter(|_| answer.figures[HIGH_WATERMARK].is_none());
         if let Some(latest) = unsent {
             tally.add(
-                Case::new(ctx.at(answer.row, id), &[answer.row, latest.writer])
+                Case::new(answer.row, id, &[answer.row, latest.writer])
                     .about(About::Either([end.map(|end| end.saturating_sub(1)), None]))
                     .excuse(excuse),
                 (answer, id, end, latest, "began"),
             );
         } else if let Some(latest) = open() {
             tally.add(
-                Case::new(ctx.at(answer.row, id), &[answer.row, latest.writer]),
+                Case::new(answer.row, id, &[answer.row, latest.writer]),
                 (answer, id, stable, latest, "asked for its commit"),
             );
         }
@@ -170,7 +169,7 @@ fn moved_starts<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 && ctx.cut(id, (slot, Some(offset)), Some(start.row)).is_none()
             {
                 tally.add(
-                    Case::new(ctx.at(start.row, id), &[start.row])
+                    Case::new(start.row, id, &[start.row])
                         .since(key.first_sent_at(slot))
                         .about(About::Offset(offset))
                         .damage(Damage::Missing),
@@ -201,7 +200,7 @@ fn beyond<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         if figure > end {
             let excuse = ctx.unrecorded_sends();
             tally.add(
-                Case::new(ctx.at_named(answer.row, &answer.key), &[answer.row]).excuse(excuse),
+                Case::new(answer.row, ctx.key_named(&answer.key), &[answer.row]).excuse(excuse),
                 (answer, figure, end),
             );
         }
@@ -268,7 +267,7 @@ fn backwards<'a>(
         let about = About::Either(if figure == LEADER_EPOCH { [None; 2] } else { ends });
         if let Some(earlier) = mine {
             tally.add(
-                Case::new(ctx.at_named(later.row, &later.key), &[earlier.row, later.row])
+                Case::new(later.row, ctx.key_named(&later.key), &[earlier.row, later.row])
                     .about(about),
                 (earlier, later, figure),
             );
@@ -297,7 +296,7 @@ fn backwards<'a>(
                 deposed().and_then(former_leader)
             };
             tally.add(
-                Case::new(ctx.at_named(later.row, &later.key), &[earlier.row, later.row])
+                Case::new(later.row, ctx.key_named(&later.key), &[earlier.row, later.row])
                     .about(about)
                     .excuse(excuse.filter(|_| !newer)),
                 (earlier, later, figure),

@@ -20,7 +20,7 @@
 use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -45,7 +45,7 @@ pub(super) const RULE: Rule = Rule {
     ],
     clock: Clock::With(|ctx, case| super::commits(ctx, case.key(), case.offset)),
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
         ctx.observed().removals.is_empty()
             && case.rows.iter().all(|row| ctx.history.op(*row) != Op::ShareState)
@@ -123,7 +123,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let unknown = || unknown_members(ctx, &seen.at.0, (deletion, next_given(ctx, seen)));
             let excuse = ctx.promises.under(terms).lost_storage().or_else(unknown);
             tally.add(
-                Case::new(ctx.at_named(seen.row, &seen.at.1), &[deletion, seen.row])
+                Case::new(seen.row, ctx.key_named(&seen.at.1), &[deletion, seen.row])
                     .offset(Some(offset))
                     .excuse(excuse),
                 (seen, offset, Why::Removed(deletion)),
@@ -160,7 +160,8 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let excuse = unknown_members(ctx, &seen.at.0, (since, next_given(ctx, seen)));
         tally.add(
             Case::new(
-                ctx.at_named(seen.row, &seen.at.1),
+                seen.row,
+                ctx.key_named(&seen.at.1),
                 &[why.row().unwrap_or(seen.row), seen.row],
             )
             .offset(Some(offset))
@@ -187,12 +188,11 @@ fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     };
     let mut tally = Tally::new(ctx, RULE);
     for (key, partition) in &ctx.history.deliveries.partitions {
-        let id = ctx.key_named(key).filter(|id| ctx.index.owns(*id));
-        let Some((id, &end)) = id.zip(read.targets.get(key)) else { continue };
+        let Some((id, &end)) = ctx.key_named(key).zip(read.targets.get(key)) else { continue };
         let beyond = partition.starts.iter().find(|(row, start)| *row < read.begin && *start > end);
         if let Some(&(row, offset)) = beyond.filter(|_| !ctx.may_be_cut(Some(id), read.end)) {
             let start = StartOffset { key, row, offset };
-            tally.add(Case::new(ctx.at(row, id), &[row]).offset(Some(offset)), start);
+            tally.add(Case::new(row, id, &[row]).offset(Some(offset)), start);
         }
     }
     tally.told(move |StartOffset { key, row, offset }| {

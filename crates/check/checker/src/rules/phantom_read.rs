@@ -12,10 +12,9 @@
 use super::observe::Observations;
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Scope, Since, Tally,
+    Since, Tally,
 };
 use crate::catalogue::log;
-use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
@@ -34,7 +33,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Sends, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
         case.rows.iter().all(|row| ctx.history.op(*row) != Op::ShareFetch)
     }),
@@ -92,64 +91,41 @@ fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
 
 /// For each of them, why a producer outside the history may have sent it.
 fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
-    if !ctx.history.holds_anywhere("has phantoms", !phantoms.is_empty()) {
+    if phantoms.is_empty() {
         return Vec::new();
     }
     let topic = |id: KeyId| topic_of(ctx.history.key(id));
-    let written = ctx.index.keys().filter(|(_, key)| key.slots().any(|s| sender(key, s).is_some()));
-    let own: BTreeSet<String> = written.map(|(id, _)| topic(id).to_owned()).gather();
-    let topics = BTreeSet::from_iter(ctx.history.pooled("written topics", Vec::from_iter(own)));
-    let is_written = |id: KeyId| topics.contains(topic(id));
     let mut by_topic: BTreeMap<&str, Vec<&KeyIndex>> = BTreeMap::new();
     for (id, key) in
         ctx.index.keys().filter(|(_, key)| key.slots().any(|s| sender(key, s).is_some()))
     {
         by_topic.entry(topic(id)).or_default().push(key);
     }
-    let record = |one: &Phantom| (one.key, ctx.value(ctx.index.key(one.key), one.slot));
-    let before = phantoms.iter().filter(|one| one.is_before && is_written(one.key));
-    let misplaced = ctx.history.looked_up(
-        "misplaced phantoms",
-        before.map(record).collect(),
-        |(id, value): &(KeyId, Scalar)| {
-            let value = ctx.history.value_id(value)?;
-            by_topic
-                .get(topic(*id))?
-                .iter()
-                .find_map(|key| sender(key, key.slot_of(value)?))
-                .map(|_| true)
-        },
-    );
-
-    let of_topics = phantoms
-        .iter()
-        .filter(|one| is_written(one.key) && !unplaced_keys(ctx.history, one.key).is_empty());
-    let unplaced = ctx.history.looked_up(
-        "unplaced phantoms",
-        of_topics.map(record).collect(),
-        |(id, value): &(KeyId, Scalar)| {
-            let value = ctx.history.value_id(value)?;
-            unplaced_keys(ctx.history, *id)
-                .into_iter()
-                .filter(|to| ctx.index.owns(*to))
-                .map(|to| ctx.index.key(to))
-                .find_map(|key| sender(key, key.slot_of(value)?))
-                .map(|_| true)
-        },
-    );
+    let is_written = |id: KeyId| by_topic.contains_key(topic(id));
+    let was_sent_to = |one: &Phantom, key: &KeyIndex| {
+        let value = ctx.index.key(one.key).value(one.slot);
+        key.slot_of(value).and_then(|slot| sender(key, slot)).is_some()
+    };
+    let is_misplaced = |one: &Phantom| {
+        by_topic.get(topic(one.key)).is_some_and(|all| all.iter().any(|key| was_sent_to(one, key)))
+    };
+    let is_unplaced = |one: &Phantom| {
+        let mut all = unplaced_keys(ctx.history, one.key).into_iter();
+        is_written(one.key) && all.any(|to| was_sent_to(one, ctx.index.key(to)))
+    };
     let claims = &ctx.history.claims;
     let excuse = |one: &Phantom| {
         // Jepsen's keys are numbers, each a partition that is new.
         let is_named = matches!(ctx.history.key(one.key), Scalar::Str(_));
         let is_open =
             |claim: Claim| ctx.history.lacks(claim) || (is_named && !claims.states(claim));
-        if is_named && unplaced.contains_key(&record(one)) {
+        if is_named && is_unplaced(one) {
             Some(Excuse::unspecified(ANYWHERE, Event::Clients))
         } else if !is_written(one.key) && is_open(Claim::AllProducers) {
             Some(Excuse::unless(Claim::AllProducers, ELSEWHERE))
         } else {
             let may_be_older = one.is_before
-                && (one.precedes_all_sends || !misplaced.contains_key(&record(one)))
+                && (one.precedes_all_sends || !is_misplaced(one))
                 && is_open(Claim::StartedEmpty);
             may_be_older.then(|| Excuse::unless(Claim::StartedEmpty, BEFORE))
         }
@@ -163,7 +139,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for (Phantom { key, slot, .. }, excuse) in phantoms.iter().zip(excuses(ctx, &phantoms)) {
         let read = ctx.index.key(*key).first_read(*slot);
         tally.add(
-            Case::new(ctx.at(read.unwrap_or(usize::MAX), *key), read.as_slice())
+            Case::new(read.unwrap_or(usize::MAX), *key, read.as_slice())
                 .about(About::Record(*slot))
                 .until(read)
                 .excuse(excuse),
@@ -206,7 +182,7 @@ fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             && seen.insert((id, offset))
         {
             tally.add(
-                Case::new(ctx.at(row, id), &[row]).offset(Some(offset)).since(None).until(None),
+                Case::new(row, id, &[row]).offset(Some(offset)).since(None).until(None),
                 (row, name, offset, value, is_unsent),
             );
         }

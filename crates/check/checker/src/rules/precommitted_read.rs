@@ -8,7 +8,7 @@
 
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Scope, Since, Tally,
+    Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -16,7 +16,6 @@ use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::writes::own_read;
-use crate::observations::{Row, least};
 use perjury_history::{Claim, F, IsolationLevel, KeyId, MopRef};
 
 pub(super) const RULE: Rule = Rule {
@@ -26,7 +25,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Markers],
@@ -44,7 +43,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if !ctx.history.has(|f| *f == F::Txn) {
         return Cases::default();
     }
-    let mut cases = Vec::new();
+    let mut tally = Tally::new(ctx, RULE);
     let mut sent: Vec<((KeyId, Slot), Option<i64>)> = Vec::new();
     let txns = ctx.history.rows_of(|f| *f == F::Txn);
     for i in txns.filter(|i| ctx.index.is_data_completion(*i)) {
@@ -72,16 +71,12 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 first = Some((is_another, key, slot, offset));
             }
         });
-        cases.extend(first.map(|case| (Row(i), case)));
-    }
-    let mut tally = Tally::new(ctx, RULE);
-    let cases = ctx.history.pooled_for("own reads", cases, |(row, _)| ctx.history.shards_at(row.0));
-    for (Row(i), (is_another, key, slot, offset)) in least(cases) {
+        let Some((is_another, key, slot, offset)) = first else { continue };
         let level = ctx.promises.isolation(ctx.history, i);
         let excuse = own_read(level.unwrap_or(IsolationLevel::ReadCommitted))
             .or_else(|| is_another.then(|| Excuse::unspecified(ANOTHER, Event::Clients)));
         tally.add(
-            Case::new(ctx.at(i, key), &[i]).about(About::Record(slot)).excuse(excuse),
+            Case::new(i, key, &[i]).about(About::Record(slot)).excuse(excuse),
             (i, (key, slot, offset)),
         );
     }

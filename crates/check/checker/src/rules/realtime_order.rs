@@ -12,7 +12,7 @@
 
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Scope, Since, Tally,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -29,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
     damage: Damage::Misplaced,
     provers: &[Prover::Rollback],
@@ -98,7 +98,7 @@ fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'_, 
             let [sure, loose] = earliest.map(|one| one.filter(|one| one.row < sent));
             if let Some(before) = sure.or_else(|| loose.filter(|_| place < *known)) {
                 tally.add(
-                    Case::new(ctx.at(sent, id), &[before.row, sent])
+                    Case::new(sent, id, &[before.row, sent])
                         .about(About::Either([Some(before.offset), Some(key.offset_at(place))]))
                         .until(ctx.invoked(sent).filter(|row| ctx.is_ok(*row))),
                     (id, record(sent), before),

@@ -8,9 +8,7 @@
 //! A recorded run shows more, and so demands more: a broker confirms any acknowledgement below the group's start offset. The record must
 //! have been acquired after the confirmation, by the time or by its delivery count (`perjury_spec::share`).
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
@@ -28,7 +26,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.is_printed() || history.has_deliveries()),
+    applies_to: |history| history.is_printed() || history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -58,7 +56,7 @@ fn recorded<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let Some((confirmed, _)) = first.answer.and_then(|answer| answer.ended) else { continue };
         let rows = [first.row, confirmed, again.row];
         tally.add(
-            Case::new(ctx.at_named(again.row, key), &rows).offset(Some(offset)).excuse(excuse),
+            Case::new(again.row, ctx.key_named(key), &rows).offset(Some(offset)).excuse(excuse),
             (key, offset, rows),
         );
     }
@@ -105,7 +103,7 @@ fn printed<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 Some(_) => Some(late_delivery().needing(Claim::OneClock)),
             };
             tally.add(
-                Case::new(ctx.at_named(*row, &poll.key), &[first.0, *row])
+                Case::new(*row, ctx.key_named(&poll.key), &[first.0, *row])
                     .offset(Some(*offset))
                     .excuse(excuse),
                 (first, *row, poll, *offset),

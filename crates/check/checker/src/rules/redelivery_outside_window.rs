@@ -8,8 +8,7 @@
 //! `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -30,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
     ],
     clock: Clock::With(|ctx, case| super::commits(ctx, case.key(), None)),
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
     provers: &[Prover::Restart, Prover::CoordinatorLog],
@@ -48,7 +47,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         if let Some(range) = range.filter(|range| start.offset < range.low.min(stood)) {
             let excuse = low_start(ctx, start, range);
             tally.add(
-                Case::new(ctx.at_named(start.row, &start.at.1), &[range.proof, start.row])
+                Case::new(start.row, ctx.key_named(&start.at.1), &[range.proof, start.row])
                     .about(About::Offset(start.offset))
                     .excuse(excuse),
                 (start, range.low, range.proof),

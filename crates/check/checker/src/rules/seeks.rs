@@ -97,7 +97,7 @@ pub(super) fn astray<'c>(ctx: &'c Context<'c>, rule: Rule, side: Ordering) -> Ca
     for landing in landings(ctx) {
         if landing.poll.1.cmp(&landing.seek.1) == side && is_astray(ctx, &landing) {
             tally.add(
-                Case::new(ctx.at(landing.poll.0, landing.key), &[landing.seek.0, landing.poll.0]),
+                Case::new(landing.poll.0, landing.key, &[landing.seek.0, landing.poll.0]),
                 landing,
             );
         }

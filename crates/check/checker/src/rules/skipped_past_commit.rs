@@ -19,7 +19,7 @@
 //! A case is not sound if the group may have had members who are not in the history.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -46,7 +46,7 @@ pub(super) const RULE: Rule = Rule {
     ],
     clock: Clock::With(|ctx, case| super::commits(ctx, case.key(), None)),
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::CommitAhead, Prover::OffsetsKept, Prover::Fetch],
@@ -185,7 +185,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         if let Some(skipped) = between(ctx, id, from, start) {
             let excuse = unknown_members(ctx, &start.at.0, (from.row, start.row));
             tally.add(
-                Case::new(ctx.at(start.row, id), &[from.row, start.row])
+                Case::new(start.row, id, &[from.row, start.row])
                     .offset(Some(skipped.0))
                     .excuse(excuse),
                 (start, from, id, skipped),

@@ -6,9 +6,7 @@
 //! whose acknowledgement promised that it stays. A case is sound if the files have all that was received, and nothing may have removed the
 //! record.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
@@ -22,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.is_printed()),
+    applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -38,7 +36,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::PassedOver(passage) = remark else { continue };
-        let Some(id) = ctx.key_named(&passage.key).filter(|id| ctx.index.owns(*id)) else {
+        let Some(id) = ctx.key_named(&passage.key) else {
             continue;
         };
         let key = ctx.index.key(id);
@@ -59,10 +57,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 open => open,
             };
             let case = (*row, passage, (id, slot, offset), is_complete);
-            tally.add(
-                Case::new(ctx.at(*row, id), &[*row]).offset(Some(offset)).excuse(excuse),
-                case,
-            );
+            tally.add(Case::new(*row, id, &[*row]).offset(Some(offset)).excuse(excuse), case);
         }
     }
     tally.told(move |(row, passage, (id, slot, offset), is_complete)| {

@@ -5,7 +5,7 @@
 //! From what the cluster reported after each fault.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::election_ms;
@@ -19,7 +19,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -32,7 +32,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for fault in ctx.model.faults.timeline().iter().filter(|_| !ctx.is_time_reversed) {
         let took = ns(election_ms(ctx.around, fault).unwrap_or(0));
         if took > ns(ctx.promises.budgets.election_ms.unwrap_or(10_000)) {
-            tally.add(Case::new(ctx.at(0, None), &[]), (fault, took));
+            tally.add(Case::new(0, None, &[]), (fault, took));
         }
     }
     tally.told(|(fault, took)| {

@@ -10,8 +10,7 @@
 
 use super::gaps;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::{Gather, Order};
@@ -30,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::MissedMarker, Prover::Leader, Prover::Fetch],
@@ -107,7 +106,7 @@ fn ends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 epochs[ends.key.as_str()],
             );
             tally.add(
-                Case::new(ctx.at(ends.row, id), &[known.2, ends.row])
+                Case::new(ends.row, id, &[known.2, ends.row])
                     .about(About::Offset(known.0))
                     .since(sent(ctx, id, known.0))
                     .excuse(excuse),

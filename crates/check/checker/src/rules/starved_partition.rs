@@ -15,13 +15,13 @@
 //! without any, and is never assigned again; other recorders may have missed its new owner.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
-use crate::facts::recovery::{WAIT_MS, listed_from};
+use crate::facts::recovery::listed_from;
 use crate::observations::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
 use crate::report::Example;
 use crate::words::duration;
@@ -39,7 +39,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Polls, Premise::Positions],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Starvation],
@@ -245,8 +245,8 @@ impl Walk<'_> {
             .hides_uncommitted(ctx.index.key(key))
             .then(|| Excuse::unspecified(OPEN, Event::Unrecorded))
             .or_else(|| lacking.map(moved));
-        let (at, rows) = (ctx.at(case.rows[2], key), case.rows);
-        self.tally.add(Case::new(at, &rows).excuse(excuse).weight(-case.ns), case);
+        let rows = case.rows;
+        self.tally.add(Case::new(rows[2], key, &rows).excuse(excuse).weight(-case.ns), case);
     }
 
     /// Whether what this process last subscribed to has the topic of this key.
@@ -439,11 +439,6 @@ impl Walk<'_> {
             self.tally_up(&who, key, stood);
         }
     }
-}
-
-/// For how many nanoseconds a reader may starve with this budget.
-pub(crate) fn delivery_limit(budget_ms: Option<u64>) -> i64 {
-    super::durations::ns(budget_ms.unwrap_or(WAIT_MS))
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {

@@ -6,7 +6,7 @@
 //! its own anomaly, so that a known one hides no other.
 
 use super::durations::lasting;
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_QUORUM, STUCK_REPLICA, UNREADABLE_LOG,
 };
@@ -25,7 +25,7 @@ pub(super) const PRODUCER: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::LoggedError],
@@ -71,7 +71,7 @@ fn of_replicas<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 fn detect<'c>(ctx: &'c Context<'c>, rule: Rule, tasks: &[Task]) -> Cases<'c> {
     let mut tally = Tally::new(ctx, rule);
     for one in stalls(ctx).filter(|one| tasks.contains(&one.stall.task) && one.doubt.is_none()) {
-        tally.add(Case::new(ctx.at(one.row, None), &[one.row]), one);
+        tally.add(Case::new(one.row, None, &[one.row]), one);
     }
     tally.told(|one| example(ctx, one))
 }

@@ -6,7 +6,7 @@
 //! budget `recovery_ms`, or else after 60 s.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -22,7 +22,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::LoggedError],
@@ -43,7 +43,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             ctx.history.time(row).zip(around.end).map_or(0, |(from, to)| around.between(from, to));
         let excuse = (took <= ns(ctx.promises.budgets.recovery_ms.unwrap_or(60_000)))
             .then(|| Excuse::unspecified(TOO_SOON, Event::Unrecorded));
-        tally.add(Case::new(ctx.at(row, None), &[row]).excuse(excuse), (stuck, took));
+        tally.add(Case::new(row, None, &[row]).excuse(excuse), (stuck, took));
     }
     tally.told(|(Stuck { node, row, last_error }, took)| {
         let logged = last_error.map(|error| format!(" The last error that it logged was {error}."));

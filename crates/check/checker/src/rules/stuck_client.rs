@@ -5,7 +5,7 @@
 //! From each invocation to its completion or the end of the history, without the recorder's stalls.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Scope, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::observations::has_data;
@@ -19,7 +19,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -27,13 +27,8 @@ pub(super) const RULE: Rule = Rule {
     definite: None,
 };
 
-/// For how many nanoseconds an operation may stay open with this budget.
-pub(crate) fn stuck_limit(budget_ms: Option<u64>) -> i64 {
-    ns(budget_ms.unwrap_or(60_000))
-}
-
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let limit = stuck_limit(ctx.promises.budgets.stuck_ms);
+    let limit = ns(ctx.promises.budgets.stuck_ms.unwrap_or(60_000));
     let mut tally = Tally::new(ctx, RULE);
     for i in ctx.history.client_rows(has_data, |kind| kind == Kind::Invoke) {
         let ended = ctx.history.pair(i);
@@ -44,7 +39,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         }
         let took = ctx.around.between(from, until);
         if took > limit {
-            tally.add(Case::new(ctx.at(i, None), &[i]).weight(-took), (i, ended, took));
+            tally.add(Case::new(i, None, &[i]).weight(-took), (i, ended, took));
         }
     }
     tally.told(move |(i, ended, took)| {

@@ -7,7 +7,7 @@
 //! only from the start. On compacted topics, only records that cannot legally be gone are checked.
 
 use super::gaps;
-use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::MissedMarker, Prover::Failover, Prover::Markers, Prover::Fetch],

@@ -11,9 +11,7 @@
 //! Nothing is known of a process after an assign without an answer or after a restart, nor of a member after a poll that is not ok, whose
 //! rebalances may be missing. A subscription says nothing by itself: it may name a pattern, and it takes effect with the next rebalance.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -30,7 +28,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Positions],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -243,7 +241,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 Details { key: records.key, offset: records.offset(0), proof, poll: row, how };
             if seen.insert((proof, case.key)) && !is_apart(ctx, &case) {
                 let excuse = client.excuse(ctx, &case);
-                tally.add(Case::new(ctx.at(row, case.key), &[proof, row]).excuse(excuse), case);
+                tally.add(Case::new(row, case.key, &[proof, row]).excuse(excuse), case);
             }
         }
         moves.iter().for_each(|one| client.holding.change(row, one));

@@ -5,9 +5,7 @@
 //! By the states of each acknowledged record below a start offset of the group (`perjury_spec::share`). Deliveries that no member saw count
 //! towards the limit, as far as an event can have cost them (`facts::sharing`).
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Scope, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -20,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Polls, Premise::Start, Premise::Logs],
     clock: Clock::None,
     faults_since: Since::FirstUse,
-    scope: Scope::History(|history| history.has_deliveries()),
+    applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
@@ -35,7 +33,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     {
         let (Breach::Passed, Some((passed, _))) = (breach, one.record.passed) else { continue };
         tally.add(
-            Case::new(ctx.at_named(passed, one.key), &[one.sent, passed])
+            Case::new(passed, ctx.key_named(one.key), &[one.sent, passed])
                 .offset(Some(one.offset))
                 .excuse(excuse),
             (one, passed),

@@ -6,7 +6,7 @@
 //! the record may have been at that offset and been lost, while an earlier attempt left a copy elsewhere.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -20,7 +20,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::None,
     faults_since: Since::Operations,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[],
@@ -37,7 +37,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for case in &ctx.misnamed {
         let excuse = ctx.promises.loss(ctx.acks(case.rows[0]));
-        tally.add(Case::new(ctx.at(case.rows[0], case.key), &case.rows).excuse(excuse), *case);
+        tally.add(Case::new(case.rows[0], case.key, &case.rows).excuse(excuse), *case);
     }
     tally.told(move |case| {
         let [sent, poll] = case.rows;

@@ -14,8 +14,7 @@
 //! An empty response is not a sound case if a former leader may have sent it.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -37,7 +36,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::AnswerBeforeLoss, Prover::Lookup],
@@ -218,9 +217,7 @@ fn beyond(ctx: &Context<'_>, answer: &Answer) -> Option<(Evidence, Option<Excuse
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut answers = answers(ctx);
-    answers.retain(|answer| {
-        ctx.at(answer.row, answer.key).is_some() && !ctx.around.is_recreated(&ctx.key(answer.key))
-    });
+    answers.retain(|answer| !ctx.around.is_recreated(&ctx.key(answer.key)));
     if answers.is_empty() {
         return Cases::default();
     }
@@ -241,9 +238,8 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 .or_else(|| beyond(ctx, &answer))
         };
         if let Some((evidence, excuse)) = wrong {
-            let at = ctx.at(answer.row, answer.key);
             let rows = [proof(ctx, &answer, evidence).unwrap_or(answer.row), answer.row];
-            let mut case = Case::new(at, &rows).until(None).excuse(excuse);
+            let mut case = Case::new(answer.row, answer.key, &rows).until(None).excuse(excuse);
             if let Evidence::Record(offset, _) = evidence {
                 // Whatever took that record from its offset also explains the answer.
                 case = case.about(About::Offset(offset)).damage(Damage::Missing);

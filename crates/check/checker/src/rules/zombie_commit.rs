@@ -9,7 +9,7 @@
 //! that of its commit: with KIP-848 that may still be its epoch.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -26,7 +26,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::Operations,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Rebalance, Prover::CoordinatorLog],
@@ -68,7 +68,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let excuse = had_given_up(ctx, claim, observed.ownership.basis_of(claimed))
                 .then(|| Excuse::unspecified(OWN_EPOCH, Event::Clients));
             tally.add(
-                Case::new(ctx.at_named(claim.row, key), &[by.row, claim.row]).excuse(excuse),
+                Case::new(claim.row, ctx.key_named(key), &[by.row, claim.row]).excuse(excuse),
                 (claim, by),
             );
         }

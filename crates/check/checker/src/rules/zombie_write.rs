@@ -8,14 +8,13 @@
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Scope, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::cold::Gather;
 use crate::facts::Context;
 use crate::facts::suspicions::outside::expired;
 use crate::observations::{Init, writes_count};
-use crate::observations::{Row, least};
 use perjury_history::{F, MopRef, Process};
 use perjury_model::points::{Points, figure};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +26,7 @@ pub(super) const RULE: Rule = Rule {
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
     faults_since: Since::FirstUse,
-    scope: Scope::Partition,
+    applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Fencing, Prover::CoordinatorLog],
@@ -100,20 +99,18 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let Some(inits) = inits else { continue };
         suspects.extend(fenced(ctx, inits, process, (invoked, i)).map(|by| (i, by)));
     }
-    let reads = suspects.iter().filter_map(|(i, _)| Some((*i, ctx.index.read_of(*i)?)));
-    let reads = reads.map(|(i, (id, slot, read))| (Row(i), (id, slot, Row(read))));
-    let reads = least(ctx.history.pooled("reads of fenced producers", reads.collect()));
     let counts =
         |mop| matches!(mop, MopRef::Send { key, .. } if !ctx.around.is_recreated(&ctx.key(key)));
     for (i, by) in suspects {
-        let read = reads.get(&Row(i)).map(|(id, slot, read)| (*id, *slot, read.0));
+        let read = ctx.index.read_of(i);
         // What it wrote before the takeover may be read although it was aborted. That is an aborted read, and no commit.
         let is_committed = |row: usize| by.row < row && ctx.index.must_have_committed(i);
         let read =
             read.filter(|(.., row)| by.row < ctx.began(i) || ctx.is_ok(i) || is_committed(*row));
         if read.is_some() || (ctx.is_ok(i) && ctx.history.mops(i).any(counts)) {
-            let (excuse, at) = (expired(ctx, by, i), ctx.at(i, read.map(|(id, ..)| id)));
-            tally.add(Case::new(at, &[by.row, i]).excuse(excuse), (i, by, read));
+            let rows = [by.row, i];
+            let case = Case::new(i, read.map(|(id, ..)| id), &rows).excuse(expired(ctx, by, i));
+            tally.add(case, (i, by, read));
         }
     }
     tally.told(move |(i, by, read)| {

@@ -2,7 +2,7 @@
 //! no analysis panics, and none contradicts an exact answer. `PERJURY_CHECK_FUZZ_COPIES` sets how many there are of each, and
 //! `PERJURY_CHECK_FUZZ_CASE` chooses one of them.
 
-use crate::{exact, shards, stages, support};
+use crate::{exact, support};
 
 use perjury_checker::{Contract, Options, Report, Verdict, check};
 use perjury_history::{
@@ -190,10 +190,6 @@ fn judged(rng: &mut ChaCha8Rng, history: &History) -> (Option<bool>, Result<(), 
         let rows: Vec<Event> = history.events().collect();
         let verdict = report.verdict;
         return (exact, Err(format!("{verdict}, and an order explains it: {exact:?}\n{rows:#?}")));
-    }
-    if history.keys_len() > 1 && rng.random_bool(0.3) {
-        shards::assert_alike(history, &options, 2, "a damaged copy");
-        stages::assert_alike(history, &options, (2, 2), "a damaged copy");
     }
     (exact, sensible(history, &report))
 }

@@ -1,10 +1,10 @@
 //! The results of a search for cycles, as data and as sentences.
 
 use super::classes::{Class, Variant};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// Why one operation comes before another.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Rel {
     /// The first wrote the version before the one that the second wrote.
@@ -20,7 +20,7 @@ pub enum Rel {
 }
 
 /// The evidence for an edge.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct Reason {
     /// The key.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -64,7 +64,7 @@ pub struct Cycle {
 }
 
 /// What the two operations of a step are called in a cycle of this many.
-pub fn ends(step: usize, steps: usize) -> (String, String) {
+pub(crate) fn ends(step: usize, steps: usize) -> (String, String) {
     (format!("T{}", step + 1), format!("T{}", (step + 1) % steps + 1))
 }
 
@@ -110,7 +110,7 @@ pub struct Findings {
 }
 
 /// The proof of a cycle as a sentence.
-pub fn sentence(ops: &[u64], steps: &[Step]) -> String {
+pub(crate) fn sentence(ops: &[u64], steps: &[Step]) -> String {
     let names: Vec<String> =
         ops.iter().enumerate().map(|(i, op)| format!("T{} be operation {op}", i + 1)).collect();
     let last = steps.len().saturating_sub(1);

@@ -30,19 +30,18 @@
 
 mod classes;
 mod digraph;
-mod excerpt;
 mod exists;
 mod explain;
 mod scope;
 mod search;
+mod trim;
 
 pub use classes::{ALL_NAMES, Class, Variant};
-pub use excerpt::{Excerpt, Trim};
-pub use explain::{
-    Cycle, CycleExists, Findings, GivenUp, Reason, Rel, Step, classify, ends, join, sentence,
-};
+pub(crate) use explain::sentence;
+pub use explain::{Cycle, CycleExists, Findings, GivenUp, Reason, Rel, Step, classify, join};
 
 use perjury_linear::Budget;
+use trim::Trim;
 
 /// When an operation ran.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! The part of a graph that can contain cycles, split into components.
 
 use super::digraph::Digraph;
+use super::trim::place;
 use super::{Options, Rel, Source, Span};
-use crate::graph::excerpt::place;
 use rustc_hash::FxHashMap;
 
 /// Vertices between which a cycle can be.
@@ -14,7 +14,7 @@ pub(crate) struct Stretch {
     edges: Vec<(u32, u32, Rel)>,
 }
 
-/// The stretches of these [phases](crate::graph::Trim::phases).
+/// The stretches of these [phases](super::trim::Trim::phases).
 pub(crate) fn stretches(source: &dyn Source, phases: &[(u64, u64)]) -> Vec<Stretch> {
     let mut all: Vec<Vec<u32>> = vec![Vec::new(); phases.len()];
     for vertex in source.vertices().take_while(|_| !phases.is_empty()) {

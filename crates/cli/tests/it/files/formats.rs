@@ -198,13 +198,8 @@ fn a_unit_of_time_that_decides_the_verdict_is_asked_for_and_then_kept() {
     desk.refuses(&format!("h.json {budget} --keep kept"), "--time-unit");
     assert!(!desk.0.path().join("store/latest").exists());
     assert!(desk.run("convert h.json h.jsonl").status.success());
-    desk.refuses(&format!("h.jsonl {budget} --shards 2"), "--time-unit");
-    for line in [
-        "h.jsonl --time-unit ms --keep kept",
-        "store/latest",
-        "unix.jsonl",
-        "unix.jsonl --shards 2",
-    ] {
+    desk.refuses(&format!("h.jsonl {budget}"), "--time-unit");
+    for line in ["h.jsonl --time-unit ms --keep kept", "store/latest", "unix.jsonl"] {
         assert_eq!(desk.result(&format!("{line} {budget}")), "availability-gap", "{line}");
     }
 }

@@ -74,10 +74,6 @@ struct Mark {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ExtraId(pub(super) u32);
 
-/// Records of one key that a builder has [set aside](HistoryBuilder::set_aside).
-#[derive(Debug, Clone, Copy)]
-pub struct SetAside(Group);
-
 /// A row without its micro-operations.
 #[derive(Debug, Clone)]
 pub struct Row {
@@ -309,22 +305,6 @@ impl HistoryBuilder {
         (cost <= most).then(|| {
             self.history.groups.push(known);
             cost
-        })
-    }
-
-    /// Stores the records of the group that was begun, for polls that [repeat](Self::repeat) some of them. They belong to no row so far.
-    /// Call it between rows, and for one group at a time.
-    pub fn set_aside(&mut self) -> Option<SetAside> {
-        self.polled.groups.first()?;
-        self.keep_records();
-        self.history.groups.pop().map(SetAside)
-    }
-
-    /// Appends `len` of these records to the current poll, after the first `skipped`. Returns nothing if there are fewer.
-    #[inline]
-    pub fn repeat(&mut self, SetAside(all): SetAside, skipped: usize, len: usize) -> Option<()> {
-        (skipped.checked_add(len)? <= all.len()).then(|| {
-            self.stored_group(all.rest(skipped).with_len(len, &self.history.stretches));
         })
     }
 

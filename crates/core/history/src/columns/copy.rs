@@ -13,10 +13,10 @@ use std::ops::Range;
 /// How many rows are finished at a time.
 const BATCH: usize = 4096;
 
-/// Appends rows, or pieces of them, to a history that has different ids for keys, values and extras.
-pub(super) struct Copier<'a> {
+/// Appends rows to a history that has different ids for keys, values and extras.
+struct Copier<'a> {
     from: &'a History,
-    pub(super) into: HistoryBuilder,
+    into: HistoryBuilder,
     keys: Vec<Option<KeyId>>,
     values: FxHashMap<ValueId, ValueId>,
     extras: FxHashMap<u32, ExtraId>,
@@ -25,7 +25,7 @@ pub(super) struct Copier<'a> {
 }
 
 impl<'a> Copier<'a> {
-    pub(super) fn new(from: &'a History, into: HistoryBuilder) -> Self {
+    fn new(from: &'a History, into: HistoryBuilder) -> Self {
         let (keys, matched) = (from.keys_len(), from.stretches_len());
         let (keys, matched) = (vec![None; keys], vec![Matched::default(); matched]);
         Copier {
@@ -39,7 +39,7 @@ impl<'a> Copier<'a> {
     }
 
     #[inline]
-    pub(super) fn key(&mut self, key: KeyId) -> KeyId {
+    fn key(&mut self, key: KeyId) -> KeyId {
         *self.keys[key.index()].get_or_insert_with(|| self.into.key(self.from.key(key)))
     }
 
@@ -51,7 +51,7 @@ impl<'a> Copier<'a> {
     }
 
     #[inline]
-    pub(super) fn mop(&mut self, mop: MopRef<'_>) {
+    fn mop(&mut self, mop: MopRef<'_>) {
         match mop {
             MopRef::Send { key, value, done, offset } => {
                 let (key, value) = (self.key(key), self.value(value));
@@ -70,7 +70,7 @@ impl<'a> Copier<'a> {
         }
     }
 
-    pub(super) fn group(&mut self, group: RecordsRef<'_>) {
+    fn group(&mut self, group: RecordsRef<'_>) {
         let key = self.key(group.key);
         if self.from.value_table.len() == 0 {
             return self.whole_group(key, group);
@@ -94,16 +94,10 @@ impl<'a> Copier<'a> {
         matched.zip(place).into_iter().for_each(|(matched, place)| matched.add(group, place));
     }
 
-    pub(super) fn extra(&mut self, row: usize) -> Option<ExtraId> {
+    fn extra(&mut self, row: usize) -> Option<ExtraId> {
         let id = self.from.extra_id(row)?;
         let copy = || self.into.share(self.from.extras[id as usize].clone());
         Some(*self.extras.entry(id).or_insert_with(copy))
-    }
-
-    pub(super) fn finish_row(&mut self, row: usize, extra: Option<ExtraId>) {
-        let from = self.from;
-        let (time, process, f) = (from.time(row), from.process(row), from.f(row));
-        self.into.finish_row_shared(time, process, from.kind(row), f, extra);
     }
 
     /// Copies whole rows. `extra` gives the extra of a row in the other history.

@@ -8,17 +8,13 @@ mod builder;
 mod copy;
 mod heads;
 mod pairs;
-mod pieces;
 mod records;
 mod rows;
-mod shards;
 
-pub use builder::{ExtraId, HistoryBuilder, Row, SetAside};
+pub use builder::{ExtraId, HistoryBuilder, Row};
 pub use heads::{FunctionId, Heads, NO_TIME, ProcessCode};
 pub(crate) use pairs::is_answer;
-pub use pieces::EachPiece;
 pub use records::Place;
-pub use shards::Shard;
 
 use crate::event::{Event, F, Kind, Mop, OpError, Payload, Process, Record, RecordMeta, Scalar};
 use crate::header::{Header, TORN};
@@ -27,6 +23,7 @@ use pairs::Client;
 use records::{Group, Stretch};
 use rows::Block;
 use rustc_hash::FxHashSet;
+use serde::Deserialize;
 use std::borrow::Cow;
 
 /// "No offset", "no time": a value that neither a log nor a clock yields.
@@ -200,19 +197,6 @@ impl<'a> RecordsRef<'a> {
         RecordsRef { group: self.group.rest(n), ..self }
     }
 
-    /// The records of the stored log from the first of these to the last of others that have a [place](Self::place) in the same stretch.
-    ///
-    /// # Panics
-    /// When the others are elsewhere.
-    #[must_use]
-    pub fn through(self, last: RecordsRef<'_>) -> Self {
-        let places = self.place().zip(last.place()).filter(|(from, to)| from.stretch == to.stretch);
-        let len = places
-            .and_then(|(from, to)| (to.at as usize + last.len()).checked_sub(from.at as usize));
-        let group = self.group.with_len(len.expect("later records of one stretch"), self.stretches);
-        RecordsRef { group, ..self }
-    }
-
     /// The highest offset, when any is known.
     #[inline]
     pub fn highest(&self) -> Option<i64> {
@@ -346,12 +330,6 @@ impl History {
         answered.flat_map(PollRef::groups)
     }
 
-    /// What the polls of all rows returned, in order.
-    #[inline]
-    pub fn all_polled(&self) -> impl Iterator<Item = RecordsRef<'_>> {
-        (0..self.groups.len()).map(|at| self.group(at))
-    }
-
     #[inline(always)]
     fn mop_ref(&self, mop: MopRow) -> MopRef<'_> {
         let key = KeyId(mop.head & KEY_MASK);
@@ -421,6 +399,11 @@ impl History {
         self.extra(i)?.error.as_ref()
     }
 
+    /// When the sends of row `i` were acknowledged, if recorded: pairs of a count and a time, in the order of the sends.
+    pub fn answered_at(&self, i: usize) -> Option<Vec<(usize, i64)>> {
+        Deserialize::deserialize(self.extra(i)?.ext.get("answered_at")?).ok()
+    }
+
     /// The metadata of polled records, once for all polls that returned the same record. Records without metadata are
     /// omitted.
     pub fn record_metas(&self) -> impl Iterator<Item = &RecordMeta> {
@@ -434,12 +417,7 @@ impl History {
 
     /// How many polled records there are, repeats included.
     pub fn records_len(&self) -> usize {
-        self.records_of(|_| true)
-    }
-
-    /// How many polled records have a key that satisfies the predicate.
-    pub fn records_of(&self, is_meant: impl Fn(KeyId) -> bool) -> usize {
-        self.groups.iter().filter(|group| is_meant(group.key())).map(|group| group.len()).sum()
+        self.groups.iter().map(|group| group.len()).sum()
     }
 
     /// How many contiguous ranges of logs are stored: see [`Place`].

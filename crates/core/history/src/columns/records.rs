@@ -44,20 +44,6 @@ impl Group {
         Group { at: self.at + n, len: self.len - n, ..self }
     }
 
-    /// This many records of its stretch, from its first on. The stretch must have them.
-    #[inline]
-    pub(super) fn with_len(self, len: usize, stretches: &[Stretch]) -> Group {
-        let (stretch, at) = (self.stretch(stretches), self.at as usize);
-        let (offsets, _) = stretch.plain(at, len);
-        let ascends = stretch.is_log || (self.head & CONSECUTIVE != 0 && len <= self.len());
-        let is_consecutive = ascends && len > 0 && matches!(offsets.short(), Offsets::From(_));
-        Group {
-            head: self.key().0 | if is_consecutive { CONSECUTIVE } else { 0 },
-            len: small(len),
-            ..self
-        }
-    }
-
     #[inline]
     fn stretch(self, stretches: &[Stretch]) -> &Stretch {
         &stretches[self.stretch as usize]

@@ -5,7 +5,6 @@
 
 use super::row::RowReader;
 use super::{Order, ReadOptions, read_rows};
-use crate::columns::EachPiece;
 use crate::columns::{Heads, History, HistoryBuilder, NO_TIME, ProcessCode};
 use crate::lines::{Lines, as_text};
 use crate::read_error::{ReadError, ReadErrorKind};
@@ -18,8 +17,6 @@ use std::thread;
 const THREADS_MAX: usize = 8;
 /// Chunks beyond one for each thread. They keep the cores busy while appending pauses to enlarge a column.
 const CHUNKS_AHEAD: usize = 3;
-/// Few rows may have many records.
-const PIECE_CHUNKS_MAX: usize = 12;
 
 /// No event is shorter, so blank lines reserve no memory.
 const LINE_BYTES_MIN: usize = 16;
@@ -85,21 +82,18 @@ fn fill(
         .map(drop)
 }
 
-/// Reads the events after the header, the first of which is on this line, in chunks of about `bytes`. With `each`, it
-/// returns only the last piece.
+/// Reads the events after the header, the first of which is on this line, in chunks of about `bytes`.
 pub(super) fn read(
     source: &mut dyn BufRead,
     mut builder: HistoryBuilder,
     (name, mut line): (&str, u64),
     (threads, bytes): (usize, usize),
     options: &ReadOptions,
-    mut each: Option<EachPiece<'_>>,
 ) -> Result<History, ReadError> {
     let mut order = Order { first: 0, last_time: i64::MIN, salvages: true };
     let threads = threads.clamp(1, THREADS_MAX);
     thread::scope(|scope| {
         let (mut parsing, mut spare, mut has_more) = (VecDeque::new(), Vec::new(), true);
-        let (mut chunks, mut has_begun) = (0usize, false);
         loop {
             while has_more && parsing.len() < threads + CHUNKS_AHEAD {
                 let mut chunk = std::mem::take(&mut spare);
@@ -107,7 +101,7 @@ pub(super) fn read(
                     .map_err(|why| ReadErrorKind::Io(why).of_file(name))?;
                 has_more = chunk.len() >= bytes && chunk.ends_with(b"\n");
                 // The first event may set the numbering, and most histories end with their first chunk.
-                let is_first = !has_begun && parsing.is_empty();
+                let is_first = builder.is_empty() && parsing.is_empty();
                 parsing.push_back(if is_first {
                     Err(chunk)
                 } else {
@@ -122,7 +116,7 @@ pub(super) fn read(
             let fits = |Parsed { events, first }: &Parsed| {
                 let before = builder.len() as u64;
                 let begins = (0..events.len()).find_map(|row| events.time(row));
-                has_begun
+                before > 0
                     && before + events.len() as u64 <= options.events_max
                     && first.is_none_or(|first| first == order.first.saturating_add(before))
                     && begins.is_none_or(|time| time >= order.last_time)
@@ -140,17 +134,7 @@ pub(super) fn read(
             if builder.is_full() {
                 return Err(ReadErrorKind::TooMany { limit: options.events_max }.of_file(name));
             }
-            (spare, chunks) = (chunk, chunks + 1);
-            has_begun |= !builder.is_empty();
-            if let Some(each) =
-                each.as_mut().filter(|_| builder.has_piece() || chunks == PIECE_CHUNKS_MAX)
-            {
-                if each(builder.so_far()).is_break() {
-                    return Ok(builder.finish());
-                }
-                order.first = order.first.saturating_add(builder.len() as u64);
-                (builder, chunks) = (HistoryBuilder::new(builder.next_header()), 0);
-            }
+            spare = chunk;
         }
     })
 }
@@ -207,7 +191,6 @@ mod tests {
                     ("h", 2),
                     (2, bytes),
                     &options,
-                    None,
                 );
                 assert_eq!(shown(chunked), expected, "{bytes}: {rows}");
             }

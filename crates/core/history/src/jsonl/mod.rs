@@ -15,7 +15,6 @@ pub use spread::is_spread;
 pub use write::{write, write_event, write_header, write_row};
 
 use crate::claims::{self, Flaw};
-use crate::columns::EachPiece;
 use crate::columns::{History, HistoryBuilder};
 use crate::event::Event;
 use crate::formats::SOURCE;
@@ -81,36 +80,11 @@ pub fn read_on(
             (name, line),
             (threads, CHUNK_BYTES),
             options,
-            None,
         );
     }
     let mut order = Order { first: 0, last_time: i64::MIN, salvages: true };
     read_rows(&mut lines, &mut builder, (name, 1), &mut order, options)?;
     Ok(builder.finish())
-}
-
-/// As [`read_on`], but hands over the events in pieces. The last piece is returned instead.
-///
-/// # Errors
-/// As [`read`].
-pub fn read_pieces(
-    source: &mut dyn BufRead,
-    name: &str,
-    threads: usize,
-    each: EachPiece<'_>,
-) -> Result<History, ReadError> {
-    let options = &ReadOptions::default();
-    let mut lines = Lines::new(source, options.line_bytes_max);
-    let builder = HistoryBuilder::new(read_header_line(&mut lines, name)?);
-    let line = lines.number + 1;
-    chunks::read(
-        lines.into_rest(),
-        builder,
-        (name, line),
-        (threads, CHUNK_BYTES),
-        options,
-        Some(each),
-    )
 }
 
 /// Reads only the header.

@@ -29,7 +29,6 @@ pub(super) const HEADER: &[(&str, &str)] = &[
     ("started", "When the run began, in RFC 3339."),
     ("seed", "The seed of the run."),
     ("part", "Written by Perjury: which segment of a long run this is."),
-    ("shard", "Written by Perjury: which shard of a history this is."),
     ("source", "The format that the history was converted from, where that decides its claims."),
     (
         "time_unit",

@@ -1,7 +1,5 @@
 //! Short descriptions of causes, for headlines.
 
-use serde::de::{Deserialize, Deserializer, Error};
-
 /// The name of a cause.
 pub type Cause = &'static str;
 
@@ -107,11 +105,4 @@ pub fn all() -> impl Iterator<Item = (Cause, &'static str)> {
 /// What a headline says of this cause.
 pub fn brief(cause: &str) -> Option<&'static str> {
     all().find(|(name, _)| *name == cause).map(|(_, brief)| brief)
-}
-
-/// Reads the name of a cause that another shard proved.
-pub fn known<'de, D: Deserializer<'de>>(from: D) -> Result<Cause, D::Error> {
-    let cause = String::deserialize(from)?;
-    let known = all().map(|(name, _)| name).find(|name| *name == cause);
-    known.ok_or_else(|| D::Error::custom(format!("no cause is called {cause}")))
 }

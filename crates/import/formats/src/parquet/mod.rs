@@ -38,7 +38,7 @@ mod schema;
 mod words;
 mod write;
 
-pub use read::{read, read_pieces};
+pub use read::read;
 pub use write::{write, write_whole_rows};
 
 /// Rows and items that any file may have, whatever its size.

@@ -16,14 +16,12 @@ use parquet::file::metadata::{
 };
 use parquet::file::reader::ChunkReader;
 use parquet::schema::types::{ColumnDescPtr, SchemaDescriptor};
-use perjury_history::columns::EachPiece;
 use perjury_history::{
     Extra, ExtraCache, F, FunctionId, Heads, History, HistoryBuilder, KeyId, Kind, NO_TIME,
     OpError, Payload, Process, ProcessCode, ReadError, ReadErrorKind, ReadOptions, Scalar, jsonl,
 };
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
-use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
@@ -42,30 +40,8 @@ pub fn read(
     name: &str,
     options: &ReadOptions,
 ) -> Result<History, ReadError> {
-    read_guarded(source, name, options, None)
-}
-
-/// As [`read`], but hands over the events in pieces. The last piece is returned instead. Polled records stay in memory, each once,
-/// since later rows may refer to them.
-///
-/// # Errors
-/// As [`read`], but rows count from the beginning of their piece.
-pub fn read_pieces(
-    source: impl ChunkReader + 'static,
-    name: &str,
-    each: EachPiece<'_>,
-) -> Result<History, ReadError> {
-    read_guarded(source, name, &ReadOptions::default(), Some(each))
-}
-
-fn read_guarded(
-    source: impl ChunkReader + 'static,
-    name: &str,
-    options: &ReadOptions,
-    each: Option<EachPiece<'_>>,
-) -> Result<History, ReadError> {
     // The decoder is third-party code: a panic on a hostile file must become an error.
-    let done = catch_unwind(AssertUnwindSafe(|| read_all(source, options, each)));
+    let done = catch_unwind(AssertUnwindSafe(|| read_all(source, options)));
     let failed =
         |bad: Bad| ReadError { name: name.into(), line: bad.row, column: bad.item, kind: bad.kind };
     match done {
@@ -97,11 +73,7 @@ fn flaw(row: u64, item: u64, message: impl Into<String>) -> Bad {
     Bad { row, item, kind: ReadErrorKind::Parquet(message.into()) }
 }
 
-fn read_all(
-    source: impl ChunkReader + 'static,
-    options: &ReadOptions,
-    mut each: Option<EachPiece<'_>>,
-) -> Result<History, Bad> {
+fn read_all(source: impl ChunkReader + 'static, options: &ReadOptions) -> Result<History, Bad> {
     let size = source.len();
     let file = ParquetMetaDataReader::new().parse_and_finish(&source)?;
     let ours = SchemaDescriptor::new(Arc::new(message()?));
@@ -113,14 +85,10 @@ fn read_all(
     state.again_left = left.saturating_mul(AGAIN_PER_ITEM);
     let sizes = || file.row_groups().iter().map(rows_of);
     let rows: usize = sizes().sum();
-    if each.is_none() {
-        state.builder.reserve(rows);
-    }
+    state.builder.reserve(rows);
     let mut append = |groups: &mut dyn Iterator<Item = Result<Group, Bad>>| {
         for group in groups {
-            if state.group(group?, options, &mut each)?.is_break() {
-                break;
-            }
+            state.group(group?, options)?;
         }
         Ok::<(), Bad>(())
     };
@@ -419,23 +387,11 @@ struct State {
 
 impl State {
     /// Appends the current batch and all that follow it.
-    fn group(
-        &mut self,
-        mut group: Group,
-        options: &ReadOptions,
-        each: &mut Option<EachPiece<'_>>,
-    ) -> Result<ControlFlow<()>, Bad> {
+    fn group(&mut self, mut group: Group, options: &ReadOptions) -> Result<(), Bad> {
         loop {
-            if let Some(each) = each.as_mut().filter(|_| self.builder.has_piece()) {
-                if each(self.builder.so_far()).is_break() {
-                    return Ok(ControlFlow::Break(()));
-                }
-                self.builder.forget_rows();
-                self.extras = ExtraCache::default();
-            }
             self.rows(&group, options)?;
             if group.left == 0 {
-                return Ok(ControlFlow::Continue(()));
+                return Ok(());
             }
             group.next(BATCH)?;
         }

@@ -12,19 +12,13 @@ mod retries;
 mod sketch;
 mod transactions;
 
-pub(super) use transactions::{PARTS, TRANSACTION};
-
-use super::chain;
 use crate::facts::Context;
 use crate::facts::index::Slot;
-use crate::facts::questions::Question;
 use crate::finding::diagram::{Diagram, Mark};
 use crate::finding::{Finding, Link};
 use crate::names::cause;
-use crate::observations::Message;
 use crate::report::Example;
 use perjury_history::KeyId;
-use transactions::Transaction;
 
 /// The causes that are told by what the brokers did.
 const OF_REPLICAS: [&str; 10] = [
@@ -72,43 +66,15 @@ pub(super) fn draw(
 ) -> Option<Diagram> {
     // A cycle has a picture of its own.
     let key = example.key.as_deref().filter(|_| !example.more.contains_key("steps"))?;
-    let transaction = if is_failover(finding) {
-        None
-    } else {
-        transactions::find(ctx, &finding.anomaly, example)
-    };
-    let order = ((finding.clone(), example.clone(), is_proved), transaction, chain::described(ctx));
-    ctx.ask([ctx.history.shard_of(ctx.key_named(key))], &DRAWN, order).flatten().next()
-}
-
-fn is_failover(finding: &Finding) -> bool {
-    finding.cause.as_deref().is_some_and(|cause| OF_REPLICAS.contains(&cause))
-}
-
-/// The example's topic-partition, if this shard has it.
-fn own_key<'e>(ctx: &Context<'_>, example: &'e Example) -> Option<&'e str> {
-    example.key.as_deref().filter(|key| ctx.history.owns(ctx.key_named(key)))
-}
-
-impl Message for Diagram {}
-
-/// The arguments of [`draw`], and what other shards know of the case.
-type Order = ((Finding, Example, bool), Option<Transaction>, chain::Described);
-
-pub(super) const DRAWN: Question<Order, Option<Diagram>> = Question::new("diagram", drawn);
-
-fn drawn(
-    ctx: &Context<'_>,
-    ((finding, example, is_proved), transaction, described): &Order,
-) -> Option<Diagram> {
-    chain::learn(ctx, described);
-    let chain = if *is_proved { finding.chain.as_slice() } else { &[] };
+    let chain = if is_proved { finding.chain.as_slice() } else { &[] };
     let (anomaly, cause) = (finding.anomaly.as_str(), finding.cause.as_deref());
-    let case = Case { anomaly, cause, example, key: own_key(ctx, example)?, chain };
-    let special = match transaction {
-        _ if is_failover(finding) => Some(failover::draw(ctx, &case, finding)),
-        Some(transaction) => transactions::draw(ctx, &case, transaction),
-        None => retries::draw(ctx, &case),
+    let case = Case { anomaly, cause, example, key, chain };
+    let special = if cause.is_some_and(|cause| OF_REPLICAS.contains(&cause)) {
+        Some(failover::draw(ctx, &case, finding))
+    } else if let Some(transaction) = transactions::find(ctx, anomaly, example) {
+        transactions::draw(ctx, &case, &transaction)
+    } else {
+        retries::draw(ctx, &case)
     };
     let mut diagram = special.or_else(|| operations::draw(ctx, &case))?.finish();
     if cause == Some(cause::RETENTION) {

@@ -7,25 +7,22 @@ use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::chain;
 use crate::cold::Order;
 use crate::facts::Context;
-use crate::facts::questions::Question;
 use crate::finding::diagram::{Mark, State};
 use crate::names;
 use crate::names::cause;
 use crate::observations::says_transaction_ended;
 use crate::observations::writes_count;
-use crate::observations::{Message, Renumber, Row};
 use crate::report::Example;
 use crate::words;
 use perjury_history::{KeyId, Kind};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// How many topic-partitions of a torn transaction are drawn.
 const PARTS_MAX: usize = 3;
 
 /// What a transaction wrote to one topic-partition.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Part {
+#[derive(Default)]
+struct Part {
     key: String,
     records: u64,
     /// Those that are known, ascending.
@@ -35,54 +32,29 @@ pub(crate) struct Part {
 }
 
 /// The transaction that a case is about.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Transaction {
+pub(super) struct Transaction {
     /// Its completion.
     row: usize,
     /// The topic-partitions that are drawn, by name.
     parts: Vec<Part>,
 }
 
-impl Message for Part {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        self.read = self.read.map(|(row, offset)| (with(row), offset));
-    }
-}
-
-impl Message for Transaction {
-    fn renumber(&mut self, with: Renumber<'_>) {
-        self.row = with(self.row);
-        self.parts.renumber(with);
-    }
-}
-
-/// The operation that wrote at the offset of an example.
-pub(crate) const TRANSACTION: Question<Example, Option<Row>> =
-    Question::new("transaction", |ctx, example| {
-        let table = ctx.index.key(ctx.key_named(example.key.as_deref()?)?);
-        table.writer(table.slot_at_offset(example.offset?)?).map(Row)
-    });
-
-pub(crate) const PARTS: Question<Row, Vec<Part>> =
-    Question::new("parts", |ctx, row| parts(ctx, row.0));
-
-/// The transaction of a case of this family, with what all shards know of it.
+/// The transaction of a case of this family.
 pub(super) fn find(ctx: &Context<'_>, anomaly: &str, example: &Example) -> Option<Transaction> {
     let key = example.key.as_deref()?;
     let row = match anomaly {
         names::TORN_TRANSACTION | names::G1A => usize::try_from(*example.ops.first()?).ok()?,
         names::EARLY_READ | names::ZOMBIE_WRITE => usize::try_from(*example.ops.get(1)?).ok()?,
         names::HANGING_TRANSACTION => {
-            let owner = ctx.history.shard_of(ctx.key_named(key));
-            ctx.ask([owner], &TRANSACTION, example.clone()).flatten().next()?.0
+            let table = ctx.index.key(ctx.key_named(key)?);
+            table.writer(table.slot_at_offset(example.offset?)?)?
         }
         _ => return None,
     };
     let f = ctx.history.f(row);
     let is_atomic = writes_count(f) && ctx.promises.config.transactional == Some(true);
     (is_atomic && ctx.promises.atomic(f) && ctx.index.is_data_completion(row)).then_some(())?;
-    let mut parts: Vec<Part> =
-        ctx.ask(ctx.history.shards_at(row), &PARTS, Row(row)).flatten().collect();
+    let mut parts = parts(ctx, row);
     parts.order_by(|a, b| {
         let rank = |part: &Part| (part.key != key, part.read.is_none());
         (rank(a), &a.key).cmp(&(rank(b), &b.key))
@@ -93,7 +65,7 @@ pub(super) fn find(ctx: &Context<'_>, anomaly: &str, example: &Example) -> Optio
     Some(Transaction { row, parts })
 }
 
-/// What the operation wrote to the topic-partitions of this shard.
+/// What the operation wrote to each topic-partition.
 fn parts(ctx: &Context<'_>, row: usize) -> Vec<Part> {
     let mut all: BTreeMap<KeyId, Part> = BTreeMap::new();
     ctx.index.for_each_write(row, |key, slot, offset| {
@@ -106,7 +78,6 @@ fn parts(ctx: &Context<'_>, row: usize) -> Vec<Part> {
         part.offsets.extend(offset);
         part.read = part.read.into_iter().chain(table.first_read(slot).zip(offset)).min();
     });
-    all.retain(|key, _| ctx.index.owns(*key));
     all.values_mut().for_each(|part| part.offsets.sort_unstable());
     all.into_values().collect()
 }

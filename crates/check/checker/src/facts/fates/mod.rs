@@ -143,7 +143,7 @@ struct Irregular {
     recreated: u64,
 }
 
-/// The fates of the records of this shard, in the order of its topic-partitions' ids.
+/// The fates of all records, in the order of the topic-partitions' ids.
 pub(crate) fn find(ctx: &Context<'_>) -> Vec<KeyFates> {
     let (irregular, proved) = (irregular(ctx), proved_lost(ctx));
     let account = |id: KeyId, is_explained: bool| {

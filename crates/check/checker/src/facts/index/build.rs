@@ -3,20 +3,14 @@
 use super::key::KeyIndex;
 use super::{Index, senders};
 use crate::facts::promises::Promises;
-use crate::observations::{EVERYONE, Field, Row, least};
 use crate::observations::{Recording, has_data, reads_count, writes_count};
 use crate::par;
 use perjury_history::{Claim, F, IsolationLevel, KeyId, Kind, MopRef, RecordsRef};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
-/// For each key, whether the history has its records.
-fn own(history: &Recording<'_>) -> Vec<bool> {
-    (0..).take(history.keys_len()).map(|id| history.owns(Some(KeyId(id)))).collect()
-}
-
 pub(super) fn tables(history: &Recording<'_>, threads: usize) -> Vec<KeyIndex> {
-    par::by_key(&own(history), par::over_all_rows(history, threads), |mine| {
+    par::by_key(&vec![true; history.keys_len()], par::over_all_rows(history, threads), |mine| {
         fill(history, mine, mine.ids().map(|_| KeyIndex::default()).collect())
     })
 }
@@ -33,7 +27,7 @@ pub(super) fn complete<'h>(
     par::for_each_mut(&mut keys, threads, |key| {
         key.finish(|row| proved.contains_key(&(row as usize)))
     });
-    Index { history, keys, own: own(history), named: named(history), proved, shows_uncommitted }
+    Index { history, keys, named: named(history), proved, shows_uncommitted }
 }
 
 /// Fills the tables of the keys of one thread.
@@ -174,18 +168,5 @@ fn prove(
     }
     proofs.sort_unstable();
     proofs.dedup_by_key(|(row, _)| *row);
-    // What it committed for a group took effect too.
-    let to = |(Row(row), _): &(Row, Row)| {
-        let commits =
-            history.says_at(*row, Field::Offsets) || history.says_at(*row, Field::Derived);
-        if commits { EVERYONE } else { history.shards_at(*row) }
-    };
-    let own = proofs.into_iter().map(|(row, read)| (Row(row), Row(read))).collect();
-    least(
-        history
-            .pooled_for("took effect", own, to)
-            .into_iter()
-            .map(|(row, read)| (row.0, read.0))
-            .collect(),
-    )
+    proofs.into_iter().collect()
 }

@@ -76,8 +76,6 @@ pub(crate) struct Index<'h> {
     /// The history that was indexed.
     pub(crate) history: &'h Recording<'h>,
     keys: Vec<KeyIndex>,
-    /// For each key, whether its records are here and not in another shard.
-    pub(super) own: Vec<bool>,
     named: Vec<Option<Box<[KeyId]>>>,
     /// The info completions that must have committed, each with the first read of one of its sends.
     proved: BTreeMap<usize, usize>,
@@ -92,7 +90,7 @@ impl<'h> Index<'h> {
         Self::complete(history, Self::tables(history, 1), &promises, 1)
     }
 
-    /// The tables by key, before their logs are ordered. Those of other shards are empty.
+    /// The tables by key, before their logs are ordered.
     pub(crate) fn tables(history: &Recording<'_>, threads: usize) -> Vec<KeyIndex> {
         build::tables(history, threads)
     }
@@ -105,12 +103,6 @@ impl<'h> Index<'h> {
         threads: usize,
     ) -> Self {
         build::complete(history, tables, promises, threads)
-    }
-
-    /// Whether the records of this key are here and not in another shard.
-    #[inline]
-    pub(crate) fn owns(&self, key: KeyId) -> bool {
-        self.own[key.index()]
     }
 
     /// The keys of the assignment or subscription that completed at row `i`, ascending.
@@ -129,9 +121,9 @@ impl<'h> Index<'h> {
         &self.keys[key.index()]
     }
 
-    /// All keys of this shard with their tables, in order of their ids.
+    /// All keys with their tables, in order of their ids.
     pub(crate) fn keys(&self) -> impl Iterator<Item = (KeyId, &KeyIndex)> {
-        (0u32..).map(KeyId).zip(self.keys.iter()).filter(|(id, _)| self.owns(*id))
+        (0u32..).map(KeyId).zip(self.keys.iter())
     }
 
     /// Whether row `i` belongs to a client and is a send, poll or txn, in whatever state.
@@ -220,7 +212,7 @@ impl<'h> Index<'h> {
         threads: usize,
         work: impl Fn(KeyId, &KeyIndex) -> T + Sync,
     ) -> Vec<T> {
-        let own: Vec<_> = self.keys().collect();
-        par::map(own.len(), threads, |at| work(own[at].0, own[at].1))
+        let all: Vec<_> = self.keys().collect();
+        par::map(all.len(), threads, |at| work(all[at].0, all[at].1))
     }
 }

@@ -2,10 +2,10 @@
 //!
 //! The partitioner may have chosen that same partition, so a record with such a value may come from either send.
 
-use super::KeyIndex;
+use super::{KeyIndex, Slot};
 use crate::observations::{Recording, unplaced_keys};
 use crate::options::Contract;
-use perjury_history::{KeyId, Scalar};
+use perjury_history::KeyId;
 
 /// Marks these values in the tables of their partitions.
 pub(crate) fn mark_unplaced(history: &Recording<'_>, tables: &mut [KeyIndex], contract: Contract) {
@@ -16,26 +16,18 @@ pub(crate) fn mark_unplaced(history: &Recording<'_>, tables: &mut [KeyIndex], co
     if pairs.is_empty() || contract != Contract::Kafka {
         return;
     }
-    let mut sent = Vec::new();
+    let is_sent =
+        |table: &KeyIndex, slot: Slot| table.writer(slot).or(table.open_writer(slot)).is_some();
+    let mut both = Vec::new();
     for (id, other) in pairs {
-        let table = &tables[id.index()];
-        let slots =
-            table.slots().filter(|slot| table.writer(*slot).or(table.open_writer(*slot)).is_some());
-        sent.extend(slots.map(|slot| (id, slot, (other, history.value(table.value(slot))))));
+        let (table, of_topic) = (&tables[id.index()], &tables[other.index()]);
+        let is_both = |slot: &Slot| {
+            is_sent(table, *slot)
+                && of_topic.slot_of(table.value(*slot)).is_some_and(|same| is_sent(of_topic, same))
+        };
+        both.extend(table.slots().filter(is_both).map(|slot| (id, slot)));
     }
-    let questions = sent.iter().map(|(_, _, record)| record.clone()).collect();
-    let senders = history.looked_up(
-        "sent without a partition",
-        questions,
-        |(id, value): &(KeyId, Scalar)| {
-            let table = &tables[id.index()];
-            let slot = table.slot_of(history.value_id(value)?)?;
-            table.writer(slot).or(table.open_writer(slot)).map(|_| true)
-        },
-    );
-    for (id, slot, record) in sent {
-        if senders.contains_key(&record) {
-            tables[id.index()].send_unplaced(slot);
-        }
+    for (id, slot) in both {
+        tables[id.index()].send_unplaced(slot);
     }
 }

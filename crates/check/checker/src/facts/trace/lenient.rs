@@ -67,7 +67,7 @@ pub(super) fn widen(
     true
 }
 
-/// Leaves out the failures of consumers that never had the topic-partition. They commit nothing there, and a shard does not have them.
+/// Leaves out the failures of consumers that never had the topic-partition. They commit nothing there.
 fn drop_strangers(ctx: &Context<'_>, partition: &mut Partition) {
     let is_use = |one: &&Operation| {
         !matches!(

@@ -134,22 +134,25 @@ fn lacks(ctx: &Context<'_>) -> BTreeSet<Claim> {
     Claim::ALL.iter().copied().filter(is_lacking).collect()
 }
 
-/// Leaves out the assigns of other topic-partitions to a consumer that has no business here before or after. A shard does not have them.
+/// Leaves out the assigns of other topic-partitions to a consumer that has no business here before or after.
 fn drop_absences(ctx: &Context<'_>, partition: &mut Partition) {
     let mut kept = vec![true; partition.operations.len()];
+    let ended = |row: Option<usize>, op: Op, kind: Kind| {
+        row.is_some_and(|row| ctx.history.op(row) == op && ctx.history.kind(row) == kind)
+    };
     // For each process, whether it was here since its last assign, and else the assigns that matter if it comes.
     let mut stints: BTreeMap<u32, (bool, Vec<usize>)> = BTreeMap::new();
     for (at, one) in partition.operations.iter().enumerate() {
         let (was_here, assigns) = stints.entry(one.process).or_default();
         let is_elsewhere = matches!(one.request, Request::Place(_, Destination::Elsewhere));
         kept[at] = *was_here || !is_elsewhere;
-        if one.completed.is_some_and(|row| ctx.history.begins_stint(row)) {
+        if ended(one.completed, Op::Assign, Kind::Ok) {
             *was_here = false;
             assigns.clear();
         }
         if is_elsewhere {
             assigns.push(at);
-        } else if !one.completed.is_some_and(|row| ctx.history.is_last_crash(row)) {
+        } else if !ended(one.completed, Op::Crash, Kind::Info) {
             *was_here = true;
             assigns.drain(..).for_each(|at| kept[at] = true);
         }

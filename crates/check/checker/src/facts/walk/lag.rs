@@ -10,13 +10,11 @@
 //! While an offset does not change, the lag only grows with the time of the poll. So it is enough to look at the last poll before
 //! each change.
 
-use crate::observations::Message;
 use perjury_history::KeyId;
-use serde::{Deserialize, Serialize};
 use std::cell::Cell;
 
 /// The lag of one process for one key at one poll.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Lag {
     /// The lag, in nanoseconds.
     pub(crate) ns: i64,
@@ -27,8 +25,6 @@ pub(crate) struct Lag {
     /// The topic-partition.
     pub(crate) key: KeyId,
 }
-
-impl Message for Lag {}
 
 impl Lag {
     /// The longer of the two. Ties go to the earlier one, then to the lower process and key.

@@ -20,7 +20,7 @@ mod answers;
 mod excuses;
 mod key;
 mod lag;
-mod shard;
+mod pass;
 
 pub(crate) use lag::Lag;
 
@@ -142,10 +142,9 @@ pub(crate) struct Walk {
 impl Walk {
     /// Walks the whole history.
     pub(crate) fn run(index: &Index<'_>, threads: usize, keep: Keep) -> Self {
-        let walk =
-            |mine: &par::Keys| shard::walk(index, mine, keep).into_iter().map(Some).collect();
+        let walk = |mine: &par::Keys| pass::walk(index, mine, keep).into_iter().map(Some).collect();
         let mut all = Walk::default();
-        for part in par::by_key(&index.own, threads, walk) {
+        for part in par::by_key(&vec![true; index.keys_len()], threads, walk) {
             let mut part: Walk = Option::unwrap_or_default(part);
             all.int_poll_skip.extend(part.int_poll_skip);
             all.int_poll_back.extend(part.int_poll_back);

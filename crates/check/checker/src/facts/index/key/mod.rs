@@ -6,16 +6,12 @@ use super::NONE;
 use super::producers::Producers;
 use super::senders::Senders;
 use super::tables::NumberMap;
-use crate::observations::Message;
 use perjury_history::{Kind, ValueId};
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde::{Deserialize, Serialize};
 
 /// A value of one key: the position in that key's per-value arrays, dense from 0 in order of first appearance.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct Slot(pub(crate) u32);
-
-impl Message for Slot {}
 
 impl Slot {
     /// The position in per-value arrays.
@@ -357,7 +353,13 @@ impl KeyIndex {
 
     /// The first index whose offset is at least `offset`.
     pub(crate) fn index_from(&self, offset: i64) -> u32 {
-        u32::try_from(self.offsets.partition_point(|o| *o < offset)).unwrap_or(NONE)
+        // A search loads pages from all over the log, and up to its first hole none is needed.
+        let distance = self.offsets.first().and_then(|first| offset.checked_sub(*first));
+        let index = distance
+            .and_then(|distance| usize::try_from(distance).ok())
+            .filter(|at| self.offsets.get(*at) == Some(&offset))
+            .unwrap_or_else(|| self.offsets.partition_point(|o| *o < offset));
+        u32::try_from(index).unwrap_or(NONE)
     }
 }
 

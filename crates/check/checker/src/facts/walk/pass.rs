@@ -1,4 +1,4 @@
-//! The walk over all rows for the keys of one shard.
+//! The walk over all rows for the keys of one thread.
 
 use super::answers::moved_by;
 use super::key::{KeyState, Moved, Stand};
@@ -43,7 +43,7 @@ struct Client {
     waited: bool,
 }
 
-struct Shard<'a, 'h> {
+struct Pass<'a, 'h> {
     index: &'a Index<'h>,
     history: &'h Recording<'h>,
     mine: &'a par::Keys,
@@ -57,15 +57,15 @@ struct Shard<'a, 'h> {
     has_rebalance_logs: bool,
     /// Whether a poll that ended with an error moved its consumer, by the id of its extra: rows share their errors.
     unsettling: FxHashMap<u32, bool>,
-    /// Keys of this shard that the operation in progress polled, and those that it sent to.
+    /// Keys of this thread that the operation in progress polled, and those that it sent to.
     polled: Vec<u32>,
     sent: Vec<u32>,
 }
 
-/// Walks all rows and returns one [`Walk`] for each key of the shard, in order.
+/// Walks all rows and returns one [`Walk`] for each of these keys, in order.
 pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk> {
     let keys = mine.ids().map(|id| KeyState::new(id, keep, index.shows_uncommitted));
-    let mut state = Shard {
+    let mut state = Pass {
         index,
         history: index.history,
         mine,
@@ -96,7 +96,7 @@ pub(super) fn walk(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk>
     state.finish()
 }
 
-impl Shard<'_, '_> {
+impl Pass<'_, '_> {
     fn local(&self, key: KeyId) -> Option<usize> {
         self.mine.place(key)
     }
