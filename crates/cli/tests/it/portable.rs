@@ -37,6 +37,7 @@ fn what_needs_linux_says_so() {
         "run --faults disk-full",
         "run --faults loss",
         "generate --operations 10 --memory 64MiB --out one.jsonl",
+        "check --memory 64MiB -",
     ] {
         let refused = portably(home.path(), line, &[]);
         assert_eq!(refused.status.code(), Some(254), "{line}");

@@ -5,8 +5,6 @@ mod paging;
 mod tuning;
 
 use crate::NeedsLinux;
-use nix::sys::signal::{SigHandler, Signal, signal};
-use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -23,7 +21,7 @@ pub enum SpillError {
     #[error("cannot monitor memory use: {0}")]
     Unwatched(io::Error),
     /// The system has no means for it.
-    #[error(transparent)]
+    #[error("{0}; without a limit, the system's swap space takes what does not fit")]
     Unsupported(#[from] NeedsLinux),
     /// The allocator returned an error.
     #[error("the allocator failed ({0})")]
@@ -41,24 +39,6 @@ pub fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
         return paging::start(limit, folder);
     }
     Err(NeedsLinux("paging to disk").into())
-}
-
-/// A file without a name in this folder.
-///
-/// # Errors
-/// When the folder is unusable or not on a disk.
-#[expect(unsafe_code, reason = "sets the action of a signal")]
-pub fn file_in(folder: &Path) -> Result<File, SpillError> {
-    let refused = |error: io::Error| SpillError::Refused(folder.to_owned(), error);
-    let file = tempfile::tempfile_in(folder).map_err(refused)?;
-    if crate::files::is_in_memory(&file) {
-        return Err(SpillError::InMemory(folder.to_owned()));
-    }
-    // Reaching the file size limit is then an error that can be reported, like a full disk.
-    // SAFETY: no code handles the signal.
-    unsafe { signal(Signal::SIGXFSZ, SigHandler::SigIgn) }
-        .map_err(|error| refused(error.into()))?;
-    Ok(file)
 }
 
 /// The folder for files that are too large for memory: `TMPDIR`, or else `/var/tmp`, which is on disk even if `/tmp` is not.

@@ -13,12 +13,12 @@
     reason = "installs jemalloc hooks that map memory, and a timer handler that releases it"
 )]
 
-use crate::spill::{SpillError, file_in};
+use crate::spill::SpillError;
 use nix::errno::Errno;
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::libc;
 use nix::sys::mman::{MapFlags, MmapAdvise, ProtFlags, madvise, mmap};
-use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
+use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction, signal};
 use std::ffi::{CString, c_uint, c_void};
 use std::fs::File;
 use std::io::{self, Write};
@@ -100,6 +100,20 @@ pub(crate) fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
     watch().map_err(|error| SpillError::Unwatched(error.into()))
 }
 
+/// A file without a name in this folder, which must be on a disk.
+fn file_in(folder: &Path) -> Result<File, SpillError> {
+    let refused = |error: io::Error| SpillError::Refused(folder.to_owned(), error);
+    let file = tempfile::tempfile_in(folder).map_err(refused)?;
+    if crate::files::is_in_memory(&file) {
+        return Err(SpillError::InMemory(folder.to_owned()));
+    }
+    // Reaching the file size limit is then an error that can be reported, like a full disk.
+    // SAFETY: no code handles the signal.
+    unsafe { signal(Signal::SIGXFSZ, SigHandler::SigIgn) }
+        .map_err(|error| refused(error.into()))?;
+    Ok(file)
+}
+
 fn watch() -> nix::Result<()> {
     extern "C" fn look(_: libc::c_int) {
         let errno = Errno::last_raw();
@@ -120,8 +134,9 @@ fn watch() -> nix::Result<()> {
 
 /// Makes all arenas take their memory from the file.
 fn take_over() -> Result<(), SpillError> {
-    // Large blocks have their own arena, which is created with the first of them.
-    drop(std::hint::black_box(Vec::<u8>::with_capacity(1 << 25)));
+    // Large blocks have their own arena, which is created with the first of them. That block is not in the file. It is never touched, and
+    // never freed, because the allocator would fill it with data that cannot be paged.
+    std::mem::forget(std::hint::black_box(Vec::<u8>::with_capacity(1 << 25)));
     let mut arenas: c_uint = 0;
     let mut size = size_of::<c_uint>();
     // SAFETY: the name ends with a zero, and the value has the type that jemalloc documents for it.
