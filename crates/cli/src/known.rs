@@ -11,7 +11,6 @@ use perjury_checker::{Judgement, Report, Verdict};
 use perjury_run::CHECKS;
 use perjury_store::{RunSummary, Subject};
 use std::collections::BTreeSet;
-use std::os::unix::fs::FileTypeExt;
 use std::path::PathBuf;
 
 /// The placeholder for a cluster that a history does not name.
@@ -44,11 +43,6 @@ pub(crate) struct KnownArgs {
 pub(crate) struct Known(BTreeSet<(String, String)>);
 
 impl KnownArgs {
-    /// Whether the file can be read only once.
-    pub(crate) fn is_pipe(&self) -> bool {
-        self.file.iter().flat_map(std::fs::metadata).any(|file| file.file_type().is_fifo())
-    }
-
     /// What the file says; without one, nothing is known.
     pub(crate) fn read(&self) -> Result<Known> {
         let Some(path) = &self.file else { return Ok(Known::default()) };

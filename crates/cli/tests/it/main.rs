@@ -46,7 +46,6 @@ mod secured;
 mod segments;
 mod serve;
 mod settings;
-mod shards;
 mod share;
 mod shrink;
 mod stores;
