@@ -11,7 +11,7 @@ use std::{fs, io};
 const CRATES: &str = "\
     core/history core/report core/secrets check/app-checker check/checker check/linear check/model check/objects check/sequences \
     record/app record/cluster record/explorer record/testbed record/wire record/worker present/privacy present/render \
-    operate/campaign operate/run operate/store";
+    operate/campaign operate/reader operate/run operate/store";
 
 fn main() -> io::Result<()> {
     let mut words = BTreeSet::new();

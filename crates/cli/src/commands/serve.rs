@@ -183,7 +183,7 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode> {
         // The only place where a token that the server created is printed: never in a log.
         println!("serving {} on {} (Ctrl-C ends it)", args.store.display(), server.login_url());
         let mut signals = Signals::listen()?;
-        server.run(async move { signals.next().await }).await?;
+        server.run(Box::pin(async move { signals.next().await })).await?;
         Ok(ExitCode::SUCCESS)
     })
 }

@@ -53,14 +53,23 @@ struct HarmJson {
 
 impl Serialize for Report {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Report::serialize(&written(self.clone()), serializer)
+        to_value(self).map_err(serde::ser::Error::custom)?.serialize(serializer)
     }
 }
 
 impl<'de> Deserialize<'de> for Report {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Report::deserialize(deserializer).map(read)
+        from_value(Value::deserialize(deserializer)?).map_err(serde::de::Error::custom)
     }
+}
+
+/// This and [`from_value`] are not generic, so that the large derived code is compiled once, and not in every crate that has a report.
+fn to_value(report: &Report) -> serde_json::Result<Value> {
+    Report::serialize(&written(report.clone()), serde_json::value::Serializer)
+}
+
+fn from_value(json: Value) -> serde_json::Result<Report> {
+    Report::deserialize(json).map(read)
 }
 
 /// The report with everything in `more` that the derived code skips. The order of the steps is that of the fields in JSON.

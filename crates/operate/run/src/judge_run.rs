@@ -1,10 +1,10 @@
 //! Checks the history of a run: in memory if it fits, and otherwise by `perjury check --memory` in a process of its own.
 
 use crate::judge::CheckConfig;
-use crate::page_cache::first_screen::{LONG_HISTORY_BYTES, keep_first_screen};
 use bytesize::ByteSize;
 use perjury_checker::Report;
 use perjury_formats::IntakeError;
+use perjury_reader::{LONG_HISTORY_BYTES, keep_first_screen};
 use perjury_store::RunDir;
 use std::io;
 use std::os::unix::process::CommandExt;

@@ -1,9 +1,9 @@
 //! The live check of a run: reports the first definite violation of each kind, and ends the run if requested.
 
 use crate::console::Console;
-use crate::follow::Follower;
 use perjury_checker::LiveViolation;
 use perjury_history::note::RunNote;
+use perjury_reader::Follower;
 use perjury_worker::recorder::{Draft, Recorder};
 use std::collections::BTreeSet;
 use std::path::Path;

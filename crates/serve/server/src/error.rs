@@ -10,7 +10,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use nix::errno::Errno;
 use perjury_campaign::CampaignStoreError;
-use perjury_run::PagedError;
+use perjury_reader::PagedError;
 use perjury_store::{BadId, IndexError, StoreError};
 use schemars::JsonSchema;
 use serde::Serialize;

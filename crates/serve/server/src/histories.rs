@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use perjury_formats::IntakeError;
 use perjury_history::History;
 use perjury_privacy::Filter;
-use perjury_run::{Paged, PagedError};
+use perjury_reader::{Paged, PagedError};
 use perjury_store::{RunDir, RunId, StoreError};
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};

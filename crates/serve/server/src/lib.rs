@@ -32,15 +32,16 @@ use axum::Router;
 use axum::middleware::{from_fn, from_fn_with_state};
 use axum::routing::get;
 use fair_semaphore::{FairSemaphore, Permit};
+use futures::future::BoxFuture;
 use histories::Histories;
 use judge::{Judge, Scratch};
 use perjury_campaign::{CampaignStore, CampaignStoreError, Executor, Queue, Until};
 use perjury_evidence::ticket::Target;
-use perjury_run::{CheckConfig, LONG_HISTORY_BYTES, MachineClusters};
+use perjury_reader::LONG_HISTORY_BYTES;
+use perjury_run::{CheckConfig, MachineClusters};
 use perjury_store::{Index, IndexError, Retention, Store, StoreError};
 use routes::metrics::Metrics;
 use routes::retention::RetentionState;
-use std::future::Future;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::pin;
@@ -396,10 +397,15 @@ impl Server {
     ///
     /// # Errors
     /// [`ServeError::Campaigns`] when campaigns cannot be written.
-    pub async fn run(
+    pub fn run(
         self,
-        shutdown: impl Future<Output = ()> + Send + 'static,
-    ) -> Result<(), ServeError> {
+        shutdown: BoxFuture<'static, ()>,
+    ) -> BoxFuture<'static, Result<(), ServeError>> {
+        // Boxed, so that the server is compiled here, and not in the program that starts it.
+        Box::pin(self.serve(shutdown))
+    }
+
+    async fn serve(self, shutdown: BoxFuture<'static, ()>) -> Result<(), ServeError> {
         tracing::info!(address = %self.local, "serving");
         let state = self.state;
         let stop = state.stop.clone();

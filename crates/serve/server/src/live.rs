@@ -7,7 +7,7 @@ use crate::lanes::{FaultSpan, Lane, Lanes, NodeState};
 use perjury_checker::{LiveViolation, Verdict};
 use perjury_history::note::{ClusterNote, FaultPhase, Observation, RunNote, RunPhase};
 use perjury_history::{Event, Kind, Note, Process};
-use perjury_run::Follower;
+use perjury_reader::Follower;
 use perjury_store::{RunDir, RunStatus, Store};
 use schemars::JsonSchema;
 use serde::Serialize;

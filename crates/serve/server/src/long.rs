@@ -6,7 +6,7 @@
 
 use crate::histories::{LoadError, Stamp};
 use parking_lot::Mutex;
-use perjury_run::{Paged, PagedError, windows, windows_so_far};
+use perjury_reader::{Paged, PagedError, windows, windows_so_far};
 use perjury_store::{RunDir, RunId};
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -14,8 +14,7 @@ const ON_CLUSTERS: &str = "\
     manual::getting_started manual::test_my_cluster manual::run_a_campaign manual::run_in_ci";
 
 /// The crates that only read, judge or show what was recorded.
-const AFTER_RECORDING: &str =
-    "checker evidence formats linear model objects pages privacy render report server sim spec";
+const AFTER_RECORDING: &str = "checker evidence formats linear model objects pages privacy reader render report server sim spec";
 
 /// The files among the workloads that all runs share.
 const OF_EVERY_RUN: [&str; 3] = ["mod.rs", "final_reads.rs", "observers.rs"];

@@ -5,7 +5,6 @@ mod logs;
 mod stored;
 mod wanted;
 
-use crate::page_cache::first_screen::LONG_HISTORY_BYTES;
 use crate::plan::RunPlan;
 use chrono::{DateTime, Utc};
 use perjury_checker::{Report, Verdict};
@@ -13,6 +12,7 @@ use perjury_cluster::Driver;
 use perjury_history::trace::{Case, Replica, Request, Trace};
 use perjury_history::witness::{FUNCTION, Testimony};
 use perjury_history::{Event, F, History, Kind, Payload, Process, jsonl};
+use perjury_reader::LONG_HISTORY_BYTES;
 use perjury_report::finding::Finding;
 use perjury_report::harm;
 use perjury_report::report::Example;

@@ -6,11 +6,12 @@
 use perjury_history::{
     Event, F, Header, History, KeyId, Kind, Mop, Payload, Process, ReadOptions, Scalar, jsonl,
 };
+use perjury_reader::{Follower, windows};
 use perjury_render::view::filter::{Filter, search};
 use perjury_render::view::log::log;
 use perjury_render::view::operation::{Op, OperationView};
 use perjury_render::view::timeline::timeline;
-use perjury_run::{Author, Clusters, Follower, Settings, windows};
+use perjury_run::{Author, Clusters, Settings};
 use perjury_sim::in_parts;
 use perjury_store::Store;
 use perjury_worker::recorder::{Draft, Recorder};

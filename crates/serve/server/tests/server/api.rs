@@ -327,7 +327,7 @@ async fn a_server_answers_on_its_socket_and_shuts_down() {
     let address = server.local_addr();
     assert_ne!(address.port(), 0);
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
-    let running = tokio::spawn(server.run(async { stopped.await.unwrap_or_default() }));
+    let running = tokio::spawn(server.run(Box::pin(async { stopped.await.unwrap_or_default() })));
     let ask = async |host: &str| {
         let mut socket = tokio::net::TcpStream::connect(address).await.unwrap();
         let request = format!("GET /healthz HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\n\r\n");

@@ -32,7 +32,7 @@ impl Crowded {
         let server = server.with_limits(limits).with_checker(judge, 64);
         let address = server.local_addr();
         let token = Tokens::open(dir.path()).unwrap().create("test", Role::Read).unwrap().secret;
-        tokio::spawn(server.run(std::future::pending()));
+        tokio::spawn(server.run(Box::pin(std::future::pending())));
         Crowded { address, token, dir }
     }
 

@@ -4,7 +4,7 @@ use crate::support::{RUN, S, Served};
 use axum::http::StatusCode;
 use perjury_checker::{Options, check};
 use perjury_history::jsonl;
-use perjury_run::keep_first_screen;
+use perjury_reader::keep_first_screen;
 use perjury_sim::Defect;
 use perjury_store::Store;
 use serde_json::{Value, json};
