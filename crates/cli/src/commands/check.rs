@@ -23,9 +23,8 @@ use perjury_checker::{Options, Report, TIME_UNIT_UNKNOWN, damaged_records};
 use perjury_history::formats::Reading;
 use perjury_history::{Claim, Header, History};
 use perjury_privacy::Audience;
-use perjury_run::{
-    CHECKS, CheckConfig, LONG_HISTORY_BYTES, Span, keep_first_screen, with_broker_logs,
-};
+use perjury_reader::{LONG_HISTORY_BYTES, keep_first_screen};
+use perjury_run::{CHECKS, CheckConfig, Span, with_broker_logs};
 use perjury_store::{RunDir, Subject};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

@@ -104,11 +104,6 @@ impl Interner {
         id
     }
 
-    /// All scalars, in the order of their numbers.
-    pub(crate) fn scalars(&self) -> &[Scalar] {
-        &self.scalars
-    }
-
     /// Forgets every scalar from this number on.
     pub(crate) fn truncate(&mut self, len: usize) {
         while self.scalars.len() > len {

@@ -9,6 +9,7 @@ use strum::{EnumString, IntoStaticStr};
 /// The checker matches every variant, so it stops compiling when the worker gains an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
+#[expect(missing_docs, reason = "they are named after Kafka's calls")]
 pub enum Operation {
     AlterConfigs,
     AlterConsumerGroupOffsets,

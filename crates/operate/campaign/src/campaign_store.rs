@@ -307,7 +307,10 @@ impl CampaignStore {
     }
 
     /// The resolved plan of one of its runs. It stays text, since parsing thousands of others would delay each run.
-    pub(crate) fn plan(&self, id: &str, index: usize) -> Result<Box<RawValue>, CampaignStoreError> {
+    ///
+    /// # Errors
+    /// If the campaign has no such run, or its plans cannot be read.
+    pub fn plan(&self, id: &str, index: usize) -> Result<Box<RawValue>, CampaignStoreError> {
         let mut plans: Vec<Box<RawValue>> = self.read(id, "plans.json")?;
         if index >= plans.len() {
             return Err(CampaignStoreError::NoSuchCampaign { id: format!("{id}, run {index}") });

@@ -41,10 +41,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let unseen = fates.unseen(ctx).count() as u64 + never_sent(ctx, fates.id);
         if unseen > 0 {
             let weight = i64::try_from(unseen).unwrap_or(i64::MAX);
-            tally.add(
-                Case::new(Some((0, Some(fates.id))), &[]).times(unseen).weight(-weight),
-                (fates, unseen),
-            );
+            tally.add(Case::new(0, fates.id, &[]).times(unseen).weight(-weight), (fates, unseen));
         }
     }
     tally.told(move |(fates, n)| example(ctx, fates, n))

@@ -6,7 +6,7 @@ use crate::exit::usage;
 use crate::{output, stores};
 use anyhow::Result;
 use chrono::Utc;
-use perjury_history::formats::{self, Format, Reading};
+use perjury_history::formats::{self, FileFormat, Reading};
 use perjury_history::{History, jsonl};
 use perjury_store::{RunDir, RunId, StoreError};
 use std::fs::File;
@@ -107,6 +107,6 @@ fn native(file: &File) -> std::io::Result<Option<File>> {
     again.rewind()?;
     Read::by_ref(&mut again).take(4096).read_to_end(&mut first)?;
     again.rewind()?;
-    let is_native = formats::detect(&first, "the history") == Some(Format::Jsonl);
+    let is_native = formats::detect(&first, "the history") == Some(FileFormat::Jsonl);
     Ok((is_native && !jsonl::is_spread(&first)).then_some(again))
 }

@@ -20,7 +20,7 @@ const REQUESTS: Quota = quota(600, 6000);
 const WRONG_TOKENS: Quota = quota(20, 30);
 
 /// Who is counted, and for what.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum ClientKey {
     /// Requests with this token.
     Token(String),
