@@ -8,6 +8,7 @@
 //! - [`refute`] finds the answer with which a trace becomes impossible.
 //! - A [`Slice`] asks about a few operations, and leaves all others open.
 //! - [`generate()`] runs a small cluster with random features and writes down its history, and can plant a violation in it.
+//! - [`load`] runs a workload of any length on that cluster, with defects whose anomalies are known.
 //!
 //! Deciding and generating share only the vocabulary, and a test holds each against the other. Neither knows the checker.
 //!
@@ -33,7 +34,7 @@ mod slice;
 pub mod trace;
 
 pub use decide::{Decision, Refutation, decide, refute};
-pub use generate::{Features, Generated, Omission, Plant, Rare, generate, generate_with};
+pub use generate::{Features, Generated, Omission, Plant, Rare, generate, generate_with, load};
 pub use moves::Move;
 pub use slice::Slice;
 pub use trace::Trace;

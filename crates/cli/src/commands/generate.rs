@@ -10,7 +10,7 @@ use crate::progress;
 use anyhow::Result;
 use perjury_history::jsonl::{self, ReadOptions};
 use perjury_history::{Header, SubVia};
-use perjury_sim::{Defect, Mix, Options, Truth};
+use perjury_spec::load::{self, Defect, Mix, Options, Truth};
 use std::fs::File;
 use std::io::BufReader;
 use std::num::NonZeroUsize;
@@ -152,8 +152,7 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
     let defects =
         defects.map_err(|e| usage(format!("--defect: {e}; --list-defects lists the defects")))?;
     let options = Options { defects, ..base };
-    let (mut history, truth) =
-        progress::during("simulating", quiet, || perjury_sim::generate(&options));
+    let (mut history, truth) = progress::during("simulating", quiet, || load::generate(&options));
     if !is_simulated(&history.header) {
         history.header.other.insert(GENERATED.into(), true.into());
     }

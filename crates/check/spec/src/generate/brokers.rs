@@ -4,17 +4,23 @@ use super::World;
 use crate::trace::{Datum, Offset, Outcome, Record, Row, Transaction};
 use perjury_history::IsolationLevel;
 use serde_json::json;
-use std::collections::BTreeMap;
 
-/// A record in the leader's log.
-#[derive(Debug, Clone, Copy)]
+/// A record in the leader's log. Long runs keep tens of millions, so it is small.
+#[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Stored {
     /// Its send, by the row of the invocation and its place there.
-    pub(super) send: (Row, usize),
+    pub(super) invoked: Row,
+    pub(super) place: u32,
     pub(super) value: Datum,
-    pub(super) key: Datum,
-    pub(super) transaction: Option<Transaction>,
+    pub(super) key: u8,
+    pub(super) is_transactional: bool,
     pub(super) is_compacted: bool,
+}
+
+impl Stored {
+    fn transaction(&self) -> Option<Transaction> {
+        self.is_transactional.then_some(self.invoked)
+    }
 }
 
 /// One partition.
@@ -27,27 +33,73 @@ pub(super) struct Replicas {
     pub(super) start: usize,
     /// The transactions that have records here and no marker.
     pub(super) open: Vec<Transaction>,
+    /// None of those has a record below this offset.
+    settled: usize,
+    /// How far successful polls have read without a gap. A consumer that may start anywhere starts here or just below.
+    pub(super) read: usize,
+    /// The group's member that owns it, by its place among the clients, and the group's offset.
+    pub(super) owner: Option<usize>,
+    pub(super) committed: Option<usize>,
 }
 
 /// The outcomes that the coordinator has decided.
-pub(super) type Transactions = BTreeMap<Transaction, Outcome>;
+#[derive(Debug, Default)]
+pub(super) struct Transactions(Vec<Option<Outcome>>);
+
+impl Transactions {
+    /// The first decision stands.
+    pub(super) fn decide(&mut self, id: Transaction, outcome: Outcome) {
+        self.0.resize(self.0.len().max(id + 1), None);
+        self.0[id].get_or_insert(outcome);
+    }
+
+    fn outcome(&self, id: Transaction) -> Option<Outcome> {
+        *self.0.get(id)?
+    }
+
+    fn is_uncommitted(&self, stored: &Stored) -> bool {
+        stored.transaction().is_some_and(|id| self.outcome(id) != Some(Outcome::Ok))
+    }
+}
 
 pub(super) fn offset(place: usize) -> Offset {
     Offset::try_from(place).unwrap_or(Offset::MAX)
 }
 
 impl Replicas {
+    /// Appends a record, which only the leader has so far.
+    pub(super) fn append(&mut self, stored: Stored) {
+        if self.open.is_empty() {
+            self.settled = self.log.len();
+        }
+        self.open.extend(stored.transaction().filter(|id| !self.open.contains(id)));
+        self.log.push(Some(stored));
+    }
+
+    /// Keeps only the offsets below this one.
+    pub(super) fn truncate(&mut self, kept: usize) {
+        self.log.truncate(kept);
+        for mark in [&mut self.high_watermark, &mut self.settled, &mut self.read] {
+            *mark = kept.min(*mark);
+        }
+    }
+
+    /// The first record of a transaction that has no marker, or else the end of the log.
+    fn first_open(&self) -> usize {
+        let is_open = |at: &usize| {
+            self.log[*at]
+                .and_then(|one| one.transaction())
+                .is_some_and(|id| self.open.contains(&id))
+        };
+        let end = self.log.len();
+        if self.open.is_empty() { end } else { (self.settled..end).find(is_open).unwrap_or(end) }
+    }
+
     /// Where the log ends for clients of this isolation level.
     pub(super) fn end(&self, isolation: IsolationLevel) -> usize {
-        let is_open = |stored: &Option<Stored>| {
-            stored.and_then(|stored| stored.transaction).is_some_and(|id| self.open.contains(&id))
-        };
-        let first = self
-            .log
-            .iter()
-            .position(is_open)
-            .filter(|_| isolation == IsolationLevel::ReadCommitted);
-        first.map_or(self.high_watermark, |first| first.min(self.high_watermark)).max(self.start)
+        let waits = isolation == IsolationLevel::ReadCommitted;
+        let end = if waits { self.first_open() } else { self.log.len() };
+        end.min(self.high_watermark).max(self.start)
     }
 
     /// The records from one position to another that a consumer receives.
@@ -58,15 +110,16 @@ impl Replicas {
         decided: &Transactions,
     ) -> Vec<Record> {
         let is_hidden = |stored: &Stored| {
-            let is_aborted =
-                stored.transaction.is_some_and(|id| decided.get(&id) != Some(&Outcome::Ok));
-            stored.is_compacted || (is_aborted && isolation == IsolationLevel::ReadCommitted)
+            stored.is_compacted
+                || (decided.is_uncommitted(stored) && isolation == IsolationLevel::ReadCommitted)
         };
         let record = |at: usize| {
             let stored = self.log[at].filter(|stored| !is_hidden(stored))?;
             Some(Record { offset: offset(at), value: stored.value })
         };
-        range.filter_map(record).collect()
+        let mut records = Vec::with_capacity(range.len());
+        records.extend(range.filter_map(record));
+        records
     }
 }
 
@@ -91,34 +144,38 @@ impl World {
     pub(super) fn write_markers(&mut self, at: usize) {
         let partition = &mut self.partitions[at];
         let before = partition.open.len();
-        partition.open.retain(|id| !self.transactions.contains_key(id));
+        partition.open.retain(|id| self.transactions.outcome(*id).is_none());
         if partition.open.len() < before {
             partition.log.extend(std::iter::repeat_n(None, before - partition.open.len()));
             partition.high_watermark = partition.log.len();
+            partition.settled = partition.first_open();
         }
     }
 
-    /// Kills a leader. Its successor has all committed records, unless the election is unclean.
+    /// Kills a leader.
     pub(super) fn elect(&mut self, at: usize) {
         let fault = self.faults;
         self.faults += 1;
         let note = |phase| json!({"fault": fault, "phase": phase, "target": "leader", "nodes": [1], "key": format!("t-{at}"), "witnessed": true});
         self.note("kill", note("inject"));
         self.note("kill", note("injected"));
+        self.fail_over(at);
+        self.note("kill", note("healed"));
+    }
+
+    /// A leader's successor has all committed records, unless the election is unclean.
+    pub(super) fn fail_over(&mut self, at: usize) {
         let partition = &self.partitions[at];
         let least = if self.features.unclean { partition.start } else { partition.high_watermark };
         let kept = least + self.below(partition.log.len() - least + 1);
-        let partition = &mut self.partitions[at];
-        partition.log.truncate(kept);
-        partition.high_watermark = partition.high_watermark.min(kept);
-        self.note("kill", note("healed"));
+        self.partitions[at].truncate(kept);
     }
 
     fn expire(&mut self, at: usize) {
         let partition = &self.partitions[at];
         let is_due = |stored: &&Option<Stored>| match (stored, self.features.retention) {
             _ if self.features.tiny => true,
-            (Some(stored), Some(rows)) => stored.send.0 + rows <= self.row,
+            (Some(stored), Some(rows)) => stored.invoked + rows <= self.row,
             (None, rows) => rows.is_some(),
             (Some(_), None) => false,
         };
@@ -136,9 +193,7 @@ impl World {
         let stable = self.partitions[at].end(IsolationLevel::ReadCommitted);
         let cleaned = self.below(stable + 1);
         let log = &mut self.partitions[at].log;
-        let is_aborted = |stored: &Stored| {
-            stored.transaction.is_some_and(|id| self.transactions.get(&id) != Some(&Outcome::Ok))
-        };
+        let is_aborted = |stored: &Stored| self.transactions.is_uncommitted(stored);
         for place in 0..cleaned {
             let (this, later) = log[place..stable].split_at_mut(1);
             let Some(stored) = &mut this[0] else { continue };

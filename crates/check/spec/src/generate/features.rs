@@ -123,6 +123,27 @@ impl Features {
         }
     }
 
+    /// Those of a cluster with Kafka's defaults that removes no records.
+    pub(super) fn plain(partitions: usize, consumers: Vec<(Consumer, bool)>) -> Self {
+        Features {
+            partitions,
+            producers: Vec::new(),
+            consumers,
+            isolation: IsolationLevel::ReadCommitted,
+            reset: Reset::Anywhere,
+            auto_commit: true,
+            repeated_values: false,
+            blind: false,
+            compacted: false,
+            retention: None,
+            tiny: false,
+            deletions: false,
+            seeks: false,
+            unclean: false,
+            rare: Rare::default(),
+        }
+    }
+
     /// A producer as these brokers treat it.
     pub(super) fn treated(&self, producer: Producer) -> Producer {
         if self.rare.forgetful { producer.forgotten() } else { producer }

@@ -1,9 +1,8 @@
 //! What goes wrong for consumers' applications: restarts, lost answers and aborted transactions.
 
 use super::consumers::Done;
-use super::{Call, World};
+use super::{Call, Completion, World};
 use crate::trace::{Destination, Outcome, Request};
-use serde_json::json;
 
 impl World {
     /// Sometimes an operation of this client that does not succeed.
@@ -26,7 +25,7 @@ impl World {
     /// The process closes its consumer, and goes on with a new one.
     fn restart(&mut self, who: usize) -> Done {
         self.replace(who, self.clients[who].process);
-        (Outcome::Ok, Call::new("close", json!({})), self.everywhere(who, Destination::Anywhere))
+        (Outcome::Ok, Call::new("close"), self.everywhere(who, Destination::Anywhere))
     }
 
     /// A poll takes records that its recorder never sees.
@@ -35,20 +34,33 @@ impl World {
         let mut shares =
             vec![(0, Request::Poll(self.clients[who].consumer, Vec::new(), Vec::new()))];
         shares.extend(self.everywhere(who, Destination::Later));
-        (Outcome::Unknown, call, shares)
+        (Outcome::Unknown, Call { completion: Completion::Bare, ..call }, shares)
     }
 
     /// A transaction polls and aborts. Its application goes back to the first record that it received, or does not.
     fn abort_read(&mut self, who: usize) -> Done {
         let ((.., mut shares), rewinds) = (self.poll(who), self.one_in(2));
-        for (at, request) in shares.clone() {
-            let Request::Poll(consumer, _, records) = request else { continue };
-            let Some(first) = records.first() else { continue };
-            if rewinds {
-                self.clients[who].positions[at] = Some(usize::try_from(first.offset).ok());
-            }
-            shares.push((at, Request::Place(consumer, Destination::Earlier)));
+        if rewinds {
+            self.rewind(who, &shares);
         }
-        (Outcome::Fail, Call::new("txn", json!({})), shares)
+        for (at, request) in shares.clone() {
+            if let Request::Poll(consumer, _, records) = request
+                && !records.is_empty()
+            {
+                shares.push((at, Request::Place(consumer, Destination::Earlier)));
+            }
+        }
+        (Outcome::Fail, Call::new("txn"), shares)
+    }
+
+    /// An application goes back to the first records that these polls returned.
+    pub(super) fn rewind(&mut self, who: usize, shares: &[(usize, Request)]) {
+        for (at, request) in shares.iter().rev() {
+            if let Request::Poll(_, _, records) = request
+                && let Some(first) = records.first()
+            {
+                self.clients[who].positions.insert(*at, usize::try_from(first.offset).ok());
+            }
+        }
     }
 }

@@ -2,10 +2,13 @@
 //!
 //! Unlike the model, which makes a move only when an answer needs it, this cluster has real state: leaders with records that no follower
 //! has, markers that are late, members that do not know yet that they were evicted.
+//!
+//! [`generate`] draws the cluster's features and its steps from a seed. [`load`] runs a given workload of any length on the same cluster.
 
 mod brokers;
 mod consumers;
 mod features;
+pub mod load;
 mod mishaps;
 mod omit;
 mod plant;
@@ -17,13 +20,15 @@ pub use omit::Omission;
 pub use plant::Plant;
 
 use self::brokers::{Replicas, Transactions};
-use self::consumers::{Client, Coordinator};
+use self::consumers::{Client, Coordinator, Done};
+use self::load::KeyNames;
 use self::producers::Flight;
-use crate::trace::{Destination, Operation, Outcome, Partition, Request, Row, Trace, Transaction};
+use crate::trace::{Destination, Operation, Outcome, Partition, Request, Row, Trace};
+use perjury_history::Process;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 /// A history with all that is needed to write it down.
 #[derive(Debug, Clone, PartialEq)]
@@ -35,22 +40,54 @@ pub struct Generated {
     /// The function of each operation and the fields that the trace has no use for, by the row of its invocation.
     calls: BTreeMap<Row, Call>,
     /// The rows of the nemesis.
-    notes: BTreeMap<Row, (&'static str, Value)>,
+    notes: BTreeMap<Row, Note>,
 }
 
-#[derive(Debug, Clone, PartialEq)]
+/// The process, function and value of a row that is no operation.
+type Note = (Process, String, Value);
+
+#[derive(Debug, Clone, Default, PartialEq)]
 struct Call {
     f: &'static str,
     /// Fields of both rows, and of the completion alone.
     fields: Map<String, Value>,
     answer: Map<String, Value>,
+    error: Option<&'static str>,
+    completion: Completion,
+}
+
+/// What the completion of an operation tells.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+enum Completion {
+    #[default]
+    Whole,
+    /// Also that the records have wrong checksums.
+    Corrupt,
+    /// Neither offsets nor records.
+    Bare,
+    /// The history has no such row.
+    Missing,
 }
 
 impl Call {
-    fn new(f: &'static str, fields: Value) -> Self {
-        let fields = if let Value::Object(fields) = fields { fields } else { Map::new() };
-        Call { f, fields, answer: Map::new() }
+    fn new(f: &'static str) -> Self {
+        Call { f, ..Call::default() }
     }
+
+    fn with(mut self, field: &str, value: impl Into<Value>) -> Self {
+        self.fields.insert(field.to_owned(), value.into());
+        self
+    }
+}
+
+/// A row. A client chooses its request when that takes effect, so an invocation is known only with its completion.
+enum Slot {
+    Open,
+    /// With the row of the completion.
+    Invoked(Row),
+    /// With the process and the row of the invocation.
+    Completed(u32, Row, Done),
+    Note(Note),
 }
 
 /// A legal history that ends with a final read. The seed determines its features and all its steps.
@@ -62,7 +99,7 @@ pub fn generate(seed: u64) -> Generated {
 pub fn generate_with(seed: u64, rare: Rare) -> Generated {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let features = Features::random(&mut random, rare);
-    let mut world = World::new(features, random);
+    let mut world = World::new(features, topic(), random);
     for _ in 0..world.random.random_range(20..160) {
         match world.random.random_range(0..10) {
             0..3 => world.produce(),
@@ -70,19 +107,26 @@ pub fn generate_with(seed: u64, rare: Rare) -> Generated {
             _ => world.consume(),
         }
     }
-    world.finish();
-    world.out
+    world.finish()
+}
+
+fn topic() -> KeyNames {
+    KeyNames::Partitions { topic: "t".into() }
 }
 
 struct World {
     random: ChaCha8Rng,
     features: Features,
-    out: Generated,
+    names: KeyNames,
+    /// The latest rows, and the number of the next one.
+    rows: VecDeque<Slot>,
     row: Row,
     processes: u32,
     values: i64,
     faults: u32,
     partitions: Vec<Replicas>,
+    /// The partitions that clients use.
+    active: Vec<usize>,
     transactions: Transactions,
     /// The process of each producer, and the sends that may still reach a log.
     producers: Vec<u32>,
@@ -92,23 +136,22 @@ struct World {
 }
 
 impl World {
-    fn new(features: Features, random: ChaCha8Rng) -> Self {
-        let partition = Partition { topic: features.topic(), ..Partition::default() };
-        let trace = Trace { partitions: vec![partition; features.partitions] };
-        let (calls, notes) = (BTreeMap::new(), BTreeMap::new());
+    fn new(features: Features, names: KeyNames, random: ChaCha8Rng) -> Self {
         let mut world = World {
             random,
-            out: Generated { features: features.clone(), trace, calls, notes },
+            names,
+            rows: VecDeque::new(),
             row: 0,
             processes: 0,
             values: 0,
             faults: 0,
             partitions: vec![Replicas::default(); features.partitions],
+            active: (0..features.partitions).collect(),
             transactions: Transactions::default(),
             producers: Vec::new(),
             flights: Vec::new(),
             clients: Vec::new(),
-            coordinator: Coordinator::new(features.partitions),
+            coordinator: Coordinator::default(),
             features,
         };
         for _ in 0..world.features.producers.len() {
@@ -116,15 +159,21 @@ impl World {
             world.producers.push(process);
         }
         for consumer in world.features.consumers.clone() {
-            let client = Client::new(world.process(), consumer, world.features.partitions);
+            let client = Client::new(world.process(), consumer);
             world.clients.push(client);
         }
         world
     }
 
     fn next_row(&mut self) -> Row {
+        self.rows.push_back(Slot::Open);
         self.row += 1;
         self.row - 1
+    }
+
+    fn slot(&mut self, row: Row) -> &mut Slot {
+        let place = self.rows.len() + row - self.row;
+        &mut self.rows[place]
     }
 
     fn process(&mut self) -> u32 {
@@ -140,36 +189,61 @@ impl World {
         self.random.random_range(0..bound.max(1))
     }
 
-    fn note(&mut self, f: &'static str, value: Value) -> Row {
+    fn note(&mut self, f: &str, value: Value) -> Row {
+        self.observe((Process::Nemesis, f.to_owned(), value))
+    }
+
+    fn observe(&mut self, note: Note) -> Row {
         let row = self.next_row();
-        self.out.notes.insert(row, (f, value));
+        *self.slot(row) = Slot::Note(note);
         row
     }
 
-    /// Completes an operation, whose requests are given by partition.
-    fn record(
-        &mut self,
-        of: (u32, Row),
-        end: (Outcome, Option<Transaction>),
-        call: Call,
-        shares: Vec<(usize, Request)>,
-    ) {
-        let ((process, invoked), (outcome, transaction)) = (of, end);
-        let completed = Some(self.next_row());
-        for (partition, request) in shares {
-            // These follow from the failure of their operation.
-            let is_certain =
-                matches!(request, Request::Place(_, Destination::Earlier | Destination::Later));
-            let outcome = if is_certain { Outcome::Ok } else { outcome };
-            let operation =
-                Operation { process, invoked, completed, outcome, transaction, request };
-            self.out.trace.partitions[partition].operations.push(operation);
+    /// Completes an operation.
+    fn record(&mut self, process: u32, invoked: Row, done: Done) {
+        let completed = self.next_row();
+        *self.slot(invoked) = Slot::Invoked(completed);
+        *self.slot(completed) = Slot::Completed(process, invoked, done);
+    }
+
+    /// Sorts all rows by partition.
+    fn generated(&mut self) -> Generated {
+        let partition = Partition { topic: self.features.topic(), ..Partition::default() };
+        let mut trace = Trace { partitions: vec![partition; self.partitions.len()] };
+        let (mut calls, mut notes) = (BTreeMap::new(), BTreeMap::new());
+        for (row, slot) in self.rows.drain(..).enumerate() {
+            match slot {
+                Slot::Open | Slot::Invoked(_) => {}
+                Slot::Note(note) => drop(notes.insert(row, note)),
+                Slot::Completed(process, invoked, (outcome, call, shares)) => {
+                    let (completed, transaction) =
+                        (Some(row), (call.f == "txn").then_some(invoked));
+                    for (at, request) in shares {
+                        // These follow from the failure of their operation.
+                        let is_certain = matches!(
+                            request,
+                            Request::Place(_, Destination::Earlier | Destination::Later)
+                        );
+                        let outcome = if is_certain { Outcome::Ok } else { outcome };
+                        let operation = Operation {
+                            process,
+                            invoked,
+                            completed,
+                            outcome,
+                            transaction,
+                            request,
+                        };
+                        trace.partitions[at].operations.push(operation);
+                    }
+                    calls.insert(invoked, call);
+                }
+            }
         }
-        self.out.calls.insert(invoked, call);
+        Generated { features: self.features.clone(), trace, calls, notes }
     }
 
     /// Lets everything settle, and reads all partitions from their beginnings.
-    fn finish(&mut self) {
+    fn finish(&mut self) -> Generated {
         self.finish_clients();
         self.finish_sends();
         if self.faults == 0 {
@@ -177,6 +251,6 @@ impl World {
         }
         self.last_sends();
         let begin = self.note("final-reads", json!({"phase": "begin"}));
-        self.final_read(begin);
+        self.final_read(begin)
     }
 }

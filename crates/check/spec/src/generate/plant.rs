@@ -135,7 +135,7 @@ impl Generated {
         }
         let value = if plant == Plant::Phantom { UNSENT } else { record.value };
         polls(operations).last()?.push(Record { offset: end, value });
-        let (_, note) = self.notes.values_mut().next_back()?;
+        let (.., note) = self.notes.values_mut().next_back()?;
         for figure in ["targets", "reached"] {
             note[figure][format!("t-{at}")] = (end + 1).into();
         }

@@ -5,7 +5,6 @@ use super::features::CLOCK_ROWS;
 use super::{Call, World};
 use crate::trace::{Ack, Datum, Outcome, Producer, Request, Row, Write};
 use perjury_history::Acks;
-use serde_json::json;
 
 /// The value of tombstones.
 pub(super) const TOMBSTONE: Datum = 0;
@@ -20,7 +19,9 @@ pub(super) struct Flight {
     producer: Producer,
     is_transaction: bool,
     /// Its records, each with its partition.
-    writes: Vec<(usize, Write)>,
+    pub(super) writes: Vec<(usize, Write)>,
+    /// For each record an offset below which no copy of it can be.
+    floors: Vec<usize>,
     attempts: u32,
 }
 
@@ -30,7 +31,8 @@ impl World {
         let who = self.below(self.producers.len());
         let late = self.below(self.flights.len() * 3);
         if self.flights.get(late).is_some_and(|flight| flight.waiting.is_none()) {
-            return self.straggle(late);
+            self.straggle(late);
+            return;
         }
         match self.flights.iter().position(|flight| flight.waiting == Some(who)) {
             None => self.invoke_send(who),
@@ -49,7 +51,21 @@ impl World {
         let invoked = self.next_row();
         let count = 1 + self.below(3);
         let writes = self.writes(invoked, count);
-        let (waiting, process) = (Some(who), self.producers[who]);
+        let at = self.launch((self.producers[who], invoked), (producer, is_transaction), writes);
+        self.flights[at].waiting = Some(who);
+    }
+
+    /// Puts the records of an operation on their way, and returns their place among the flights.
+    pub(super) fn launch(
+        &mut self,
+        (process, invoked): (u32, Row),
+        (producer, is_transaction): (Producer, bool),
+        writes: Vec<(usize, Write)>,
+    ) -> usize {
+        let floor = |(at, _): &(usize, Write)| {
+            if self.features.unclean { 0 } else { self.partitions[*at].high_watermark }
+        };
+        let (floors, waiting, attempts) = (writes.iter().map(floor).collect(), None, 0);
         self.flights.push(Flight {
             waiting,
             process,
@@ -57,8 +73,10 @@ impl World {
             producer,
             is_transaction,
             writes,
-            attempts: 0,
+            floors,
+            attempts,
         });
+        self.flights.len() - 1
     }
 
     fn writes(&mut self, invoked: Row, count: usize) -> Vec<(usize, Write)> {
@@ -82,32 +100,32 @@ impl World {
     /// The last offset at which the leader has a record of a send.
     fn stored_at(&self, flight: &Flight, place: usize) -> Option<usize> {
         let log = &self.partitions[flight.writes[place].0].log;
-        log.iter()
-            .rposition(|stored| stored.is_some_and(|stored| stored.send == (flight.invoked, place)))
+        let is_it =
+            |stored: Stored| stored.invoked == flight.invoked && stored.place as usize == place;
+        (flight.floors[place]..log.len()).rfind(|at| log[*at].is_some_and(is_it))
     }
 
     /// One record reaches its leader. An idempotent producer's is written once, and after those before it.
     fn attempt(&mut self, at: usize, place: usize) {
-        let flight = self.flights[at].clone();
+        let flight = &mut self.flights[at];
         let (partition, write) = flight.writes[place];
-        self.flights[at].attempts += 1;
-        let before = place.checked_sub(1).filter(|before| flight.writes[*before].0 == partition);
+        flight.attempts += 1;
+        let before = flight.writes[..place].iter().rposition(|(to, _)| *to == partition);
         if let Some(before) = before.filter(|_| flight.producer.ordered) {
             self.attempt(at, before);
         }
-        if !flight.producer.repeats && self.stored_at(&flight, place).is_some() {
+        let flight = &self.flights[at];
+        if !flight.producer.repeats && self.stored_at(flight, place).is_some() {
             return;
         }
-        let transaction = flight.is_transaction.then_some(flight.invoked);
-        let replicas = &mut self.partitions[partition];
-        replicas.open.extend(transaction.filter(|id| !replicas.open.contains(id)));
-        replicas.log.push(Some(Stored {
-            send: (flight.invoked, place),
+        self.partitions[partition].append(Stored {
+            invoked: flight.invoked,
+            place: u32::try_from(place).unwrap_or(u32::MAX),
             value: write.value,
-            key: write.key.unwrap_or_default(),
-            transaction,
+            key: write.key.and_then(|key| u8::try_from(key).ok()).unwrap_or_default(),
+            is_transactional: flight.is_transaction,
             is_compacted: false,
-        }));
+        });
     }
 
     fn attempt_some(&mut self, at: usize) {
@@ -119,7 +137,7 @@ impl World {
     }
 
     /// Gets one record acknowledged.
-    fn deliver(&mut self, at: usize, place: usize) {
+    pub(super) fn deliver(&mut self, at: usize, place: usize) {
         let (acks, partition) = (self.flights[at].producer.acks, self.flights[at].writes[place].0);
         let is_dropped = acks == Acks::None && self.one_in(4);
         if !is_dropped && (self.stored_at(&self.flights[at], place).is_none() || self.one_in(3)) {
@@ -159,30 +177,28 @@ impl World {
 
     fn complete_send(&mut self, at: usize, outcome: Outcome) {
         let flight = self.flights[at].clone();
-        let mut call = Call::new(if flight.is_transaction { "txn" } else { "send" }, json!({}));
+        let mut call = Call::new(if flight.is_transaction { "txn" } else { "send" });
         let who = flight.waiting.unwrap_or_default();
         if flight.is_transaction {
-            call.fields.insert("transactional_id".into(), json!(format!("x{}", flight.process)));
-            self.transactions
-                .extend((outcome != Outcome::Unknown).then_some((flight.invoked, outcome)));
+            call = call.with("transactional_id", format!("x{}", flight.process));
+            if outcome != Outcome::Unknown {
+                self.transactions.decide(flight.invoked, outcome);
+            }
         } else if flight.producer.repeats && !flight.producer.is_forgotten {
-            call.fields.insert("acks".into(), json!(flight.producer.acks.to_string()));
-            call.fields.insert("idempotence".into(), json!(false));
+            call = call.with("acks", flight.producer.acks.to_string()).with("idempotence", false);
         }
-        let error = match outcome {
+        call.error = match outcome {
             Outcome::Unknown => Some("TimeoutException"),
             Outcome::Fail if !flight.is_transaction => Some("RecordTooLargeException"),
             _ => None,
         };
-        call.answer.extend(error.map(|code| ("error".to_owned(), json!({"code": code}))));
         let share = |partition: usize| {
             let own = flight.writes.iter().filter(|(to, _)| *to == partition);
             let writes: Vec<Write> = own.map(|(_, write)| *write).collect();
             (!writes.is_empty()).then_some((partition, Request::Send(flight.producer, writes)))
         };
         let shares = (0..self.partitions.len()).filter_map(share).collect();
-        let transaction = flight.is_transaction.then_some(flight.invoked);
-        self.record((flight.process, flight.invoked), (outcome, transaction), call, shares);
+        self.record(flight.process, flight.invoked, (outcome, call, shares));
         self.flights[at].waiting = None;
         if outcome == Outcome::Unknown {
             self.producers[who] = self.process();
@@ -195,7 +211,7 @@ impl World {
     }
 
     /// What a client gave up on: a request arrives late, or a transaction ends.
-    fn straggle(&mut self, at: usize) {
+    pub(super) fn straggle(&mut self, at: usize) -> Flight {
         let flight = self.flights[at].clone();
         let is_acknowledged = flight.writes.iter().all(|(_, write)| write.ack != Ack::None);
         if !(flight.is_transaction && is_acknowledged) && self.one_in(2) {
@@ -204,9 +220,9 @@ impl World {
         if flight.is_transaction {
             let commits = is_acknowledged && !self.one_in(3);
             self.transactions
-                .insert(flight.invoked, if commits { Outcome::Ok } else { Outcome::Fail });
+                .decide(flight.invoked, if commits { Outcome::Ok } else { Outcome::Fail });
         }
-        self.flights.remove(at);
+        self.flights.remove(at)
     }
 
     /// Ends all sends and transactions.
@@ -214,7 +230,7 @@ impl World {
         while let Some(at) = self.flights.len().checked_sub(1) {
             match self.flights[at].waiting {
                 Some(_) => self.answer(at),
-                None => self.straggle(at),
+                None => drop(self.straggle(at)),
             }
         }
         (0..self.partitions.len()).for_each(|at| self.write_markers(at));
@@ -227,16 +243,7 @@ impl World {
             let invoked = self.next_row();
             let mut writes = self.writes(invoked, 1);
             writes[0].0 = partition;
-            let is_transaction = false;
-            self.flights.push(Flight {
-                waiting: None,
-                process,
-                invoked,
-                producer,
-                is_transaction,
-                writes,
-                attempts: 0,
-            });
+            self.launch((process, invoked), (producer, false), writes);
             self.deliver(0, 0);
             self.complete_send(0, Outcome::Ok);
         }

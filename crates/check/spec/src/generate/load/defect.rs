@@ -1,10 +1,10 @@
 //! The defects that a simulated cluster can have.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use strum::VariantArray;
 
 /// A switchable defect. Its name in every interface is [`Defect::as_str`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[derive(strum::Display, strum::IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
@@ -19,7 +19,7 @@ pub enum Defect {
     TruncateLog,
     /// A retry appends the record again right after the first copy.
     DuplicateOnRetry,
-    /// A retry appends the record again much later.
+    /// A retry appends the record again, after other operations.
     DuplicateLate,
     /// The acknowledgement has the wrong offset.
     WrongAckOffset,
@@ -183,33 +183,6 @@ impl Defect {
             Defect::PhantomRead => &["phantom-read"],
             _ => &[],
         }
-    }
-
-    /// Whether it takes place in an ordinary ok poll that happens to fit.
-    pub(super) fn is_read(self) -> bool {
-        matches!(
-            self,
-            Defect::ReorderOnRead
-                | Defect::SkipInPoll
-                | Defect::StaleRead
-                | Defect::SkipBetweenPolls
-                | Defect::ReReadInPoll
-                | Defect::ReReadBetweenPolls
-                | Defect::CorruptRecord
-                | Defect::FutureRead
-        )
-    }
-
-    /// Whether acknowledged records are gone by it.
-    pub(super) fn loses(self) -> bool {
-        matches!(
-            self,
-            Defect::LoseAcked
-                | Defect::LoseAckedTail
-                | Defect::ReuseOffset
-                | Defect::TornTransaction
-                | Defect::TornInfo
-        )
     }
 
     /// The anomalies that a checker finds only if it adds edges between consecutive writes.

@@ -51,7 +51,7 @@ pub struct Loss {
 pub struct Options {
     /// The seed of all random choices.
     pub seed: u64,
-    /// How many operations are invoked before the final reads. A few more follow when an injection needs them.
+    /// How many operations are invoked before the final reads, besides those of injections.
     pub operations: u64,
     /// How many clients work at the same time.
     pub processes: u32,
@@ -65,7 +65,7 @@ pub struct Options {
     pub mix: Mix,
     /// The greatest number of micro-operations in an operation.
     pub mops_max: u32,
-    /// The greatest number of records that one poll returns.
+    /// The greatest number of records that one poll returns, unless it shows a defect.
     pub records_per_poll: u32,
     /// How many clients read every topic-partition from the beginning at the end; 0 means no final reads.
     pub final_readers: u32,
