@@ -6,7 +6,7 @@ use crate::trace::{
     Change, Consumer, Destination, Leader, Operation, Outcome, Record, Request, Reset, Row,
 };
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, json};
 use std::collections::BTreeMap;
 
 /// The one group.
@@ -210,7 +210,7 @@ impl World {
             Some(from) => from,
             None if consumer.reset == Reset::Latest => end,
             None if consumer.reset == Reset::Earliest || is_member => start,
-            None if self.one_in(4) => read.saturating_sub(self.below(50)),
+            None if self.one_in(4) => read.saturating_sub(self.below(60)),
             None => read,
         };
         let to = end.min(from.saturating_add(most)).max(from);

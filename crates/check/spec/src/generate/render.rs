@@ -7,12 +7,12 @@ use super::{Call, Completion, Generated, Note, topic};
 use crate::trace::{Ack, Datum, Destination, Operation, Outcome, Record, Request, Reset, Row};
 use perjury_history::claims::CLAIMS;
 use perjury_history::{
-    Claim, Extra, ExtraId, F, Header, HistoryBuilder, KeyId, Kind, OpError, Payload, Process,
-    RecordMeta, Scalar, ValueId,
+    Claim, Extra, ExtraCache, ExtraId, F, Header, HistoryBuilder, KeyId, Kind, OpError, Payload,
+    Process, RecordMeta, Scalar, ValueId,
 };
-use rustc_hash::FxHashMap;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 
 /// The requests of one operation, each with its partition.
 type Shares = [(usize, Request)];
@@ -73,7 +73,7 @@ impl Generated {
         let invocations: BTreeMap<Row, Row> = operations.values().filter_map(completion).collect();
         let mut writer = Writer::new(Header::default(), topic(), false);
         for row in 0..2 * operations.len() + self.notes.len() {
-            writer.time += ROW_MS.cast_signed() as i64 * 1_000_000;
+            writer.time += i64::try_from(ROW_MS * 1_000_000).unwrap_or(i64::MAX);
             if let Some(note) = self.notes.get(&row) {
                 writer.note(note.clone());
                 continue;
@@ -106,13 +106,13 @@ pub(super) struct Writer {
     details: bool,
     /// The key of each partition, once a row has used it.
     keys: Vec<Option<KeyId>>,
-    /// Recent extras by their text. Many rows have the same error or the same assignment, and share its memory.
-    extras: FxHashMap<String, ExtraId>,
+    /// Many rows have the same error or the same assignment, and share its memory.
+    extras: ExtraCache,
 }
 
 impl Writer {
     pub(super) fn new(header: Header, names: KeyNames, details: bool) -> Self {
-        let (builder, extras) = (HistoryBuilder::new(header), FxHashMap::default());
+        let (builder, extras) = (HistoryBuilder::new(header), ExtraCache::default());
         Writer { builder, time: 0, names, details, keys: Vec::new(), extras }
     }
 
@@ -235,14 +235,12 @@ impl Writer {
         let mut ext = call.fields.clone();
         ext.extend(call.answer.clone().into_iter().filter(|_| is_completion));
         ext.extend(key.map(|key| ("record_key".to_owned(), json!(format!("k{key}")))));
-        if self.extras.len() > 256 {
-            self.extras.clear();
-        }
-        let known = self.extras.entry(format!("{payload:?}{error:?}{ext:?}"));
-        Some(*known.or_insert_with(|| {
+        let text = format!("{payload:?}{error:?}{ext:?}");
+        let Ok(id) = self.extras.get([text.as_bytes()].into_iter(), &mut self.builder, || {
             let error = error.map(|code| OpError { code: code.into(), message: String::new() });
-            self.builder.share(Extra { payload, error, ext })
-        }))
+            Ok::<_, Infallible>(Extra { payload, error, ext })
+        });
+        id
     }
 
     /// The value of an operation that neither sends nor polls.
