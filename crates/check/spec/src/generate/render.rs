@@ -60,7 +60,7 @@ impl Generated {
     }
 
     pub(super) fn rows(&self) -> Vec<Value> {
-        let mut operations: BTreeMap<Row, (&Operation, Vec<(usize, Request)>)> = BTreeMap::new();
+        let mut operations: BTreeMap<Row, (&Operation, Vec<_>)> = BTreeMap::new();
         for (at, partition) in self.trace.partitions.iter().enumerate() {
             for share in
                 partition.operations.iter().filter(|it| self.calls.contains_key(&it.invoked))
