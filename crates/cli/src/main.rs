@@ -39,11 +39,6 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-/// glibc's allocator keeps a pool for each of the many threads that librdkafka starts with every client, and gives little of
-/// it back: a run of hours grows. jemalloc gives back what is free; `crates/core/platform/src/spill/tuning.rs` says how soon.
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
-
 /// Tests Kafka-compatible clusters: injects faults while clients write and read, and reports every broken promise.
 ///
 /// Exit codes: 0 valid, 1 invalid, 2 unknown, 130 an interrupted campaign or audit, 254 bad arguments or input, 255 Perjury itself failed.

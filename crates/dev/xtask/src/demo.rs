@@ -24,7 +24,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     );
     crate::process::openssl()?;
     let build = ["build", "--profile", "demo", "--package", "perjury", "--no-default-features"];
-    step(command(&cargo(), &build).envs(HUGE_PAGES))?;
+    // librdkafka ignores the profile, and would be optimised.
+    step(command(&cargo(), &build).envs(HUGE_PAGES).env("CFLAGS", "-g0 -O0"))?;
     let binary = target("demo").join("perjury");
     let seed = args.seed.to_string();
     let mut words = vec!["demo", "--store", "store", "--seed", &seed, "--bind", &args.bind];
