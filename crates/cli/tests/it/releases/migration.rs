@@ -13,7 +13,7 @@ use std::process::{Child, Command, Stdio};
 const VERSION: &str = ".perjury-version";
 const NOBODY: u32 = 65534;
 const OLD_PLAN: &str =
-    "name = 'old'\n[run]\nplan = { time_limit_ms = 2000, client = { poll_ms = 7 } }\n";
+    "name = 'old'\n[run]\nplan = { time_limit_ms = 20000, client = { poll_ms = 7 } }\n";
 
 /// What the last release without a migration said of each sample: subject, signature, status, runs of all, and ticket.
 const FINDINGS: [&[&str]; 6] = [
@@ -189,7 +189,7 @@ fn a_migration_that_ends_after_any_of_its_writes_is_finished_by_the_next() {
     let planned: Value =
         release.says(&["campaign", "run", "--dry-run", text(plan)]).parse().unwrap();
     let plan = &planned["runs"][0]["plan"];
-    assert_eq!((&plan["time_limit_ms"], &plan["client"]["poll_ms"]), (&json!(2000), &json!(7)));
+    assert_eq!((&plan["time_limit_ms"], &plan["client"]["poll_ms"]), (&json!(20000), &json!(7)));
 }
 
 #[test]

@@ -122,7 +122,7 @@ impl Pipe {
 
     fn until(self, deadline: Instant) -> Vec<u8> {
         let next = || self.0.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok();
-        std::iter::from_fn(next).flatten().collect()
+        Vec::from_iter(std::iter::from_fn(next)).concat()
     }
 }
 

@@ -149,7 +149,7 @@ fn try_all(histories: impl Iterator<Item = (String, Recording)>) -> (usize, Vec<
     let (mut tried, mut changed) = (0, Vec::new());
     for (name, mut run) in histories {
         run.0[1..].iter_mut().for_each(|row| delay(row, 60 * SECOND));
-        let (before, mut rng) = (run.clone().checked(), rng_for(&name));
+        let (before, mut rng) = (run.checked(), rng_for(&name));
         let kinds = [
             FaultLongBefore,
             FaultAfterwards,

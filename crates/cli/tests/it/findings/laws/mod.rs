@@ -68,24 +68,29 @@ fn time(row: &Value) -> i64 {
 
 impl Recording {
     /// Its JSONL, with the rows numbered anew.
-    fn text(mut self) -> String {
+    fn text(&self) -> String {
         let mut text = format!("{}\n", self.0[0]);
-        for (index, row) in self.0[1..].iter_mut().enumerate() {
-            row["index"] = index.into();
-            writeln!(text, "{row}").unwrap();
+        for (index, row) in self.0[1..].iter().enumerate() {
+            write!(text, "{{\"index\":{index}").unwrap();
+            for (name, value) in
+                row.as_object().unwrap().iter().filter(|(name, _)| *name != "index")
+            {
+                write!(text, ",\"{name}\":{value}").unwrap();
+            }
+            text.push_str("}\n");
         }
         text
     }
 
     /// The report, checked in this process.
-    fn checked(self) -> Report {
+    fn checked(&self) -> Report {
         let history =
             perjury_history::formats::read_any(self.text().as_bytes(), "h.jsonl", None).unwrap();
         check(&history, &Options { threads: 1, ..Options::default() })
     }
 
     /// Keeps it for whoever looks into a failure.
-    fn save(self, name: &str) -> PathBuf {
+    fn save(&self, name: &str) -> PathBuf {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}.jsonl"));
         fs::write(&path, self.text()).unwrap();
         path

@@ -1,40 +1,76 @@
-//! Plants one violation at a random place of a recording. Each function returns `None` if the recording has no place for its kind.
+//! Plants one violation at a random place of a recording. Each function returns `None`, and changes nothing, if the recording has no place for its kind.
 
 use super::super::planted::{Damage, intact, plant, polls_of};
 use super::super::{Record, acknowledged, items, sent};
 use super::{Recording, SECOND, time};
 use rand::rngs::StdRng;
-use rand::seq::IteratorRandom;
+use rand::seq::{IteratorRandom, SliceRandom};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Edits the recording, and returns the position of the row that it changed.
-pub(super) type Plant = fn(&mut Recording, &mut StdRng) -> Option<usize>;
+pub(super) type Plant = fn(&mut Recording, &Places, &mut StdRng) -> Option<usize>;
+
+/// What several kinds look for in a recording, found once.
+pub(super) struct Places {
+    intact: BTreeSet<Record>,
+    /// Those of them that consumers received at one offset only, each with the position of its completion.
+    single: Vec<(usize, Record)>,
+}
+
+impl Places {
+    pub(super) fn of(run: &Recording) -> Places {
+        let (all, copied) = (intact(run), run.copied());
+        Places {
+            intact: all.iter().map(|(_, record)| record.clone()).collect(),
+            single: all.into_iter().filter(|(_, record)| !copied.contains(record)).collect(),
+        }
+    }
+}
 
 pub(super) const ALL: [(&str, Plant); 17] = [
-    ("lost record", |run, rng| of_record(run, rng, Damage::Loss)),
-    ("record that is lost later", |run, rng| of_record(run, rng, Damage::LateLoss)),
-    ("duplicate", |run, rng| of_record(run, rng, Damage::Duplicate)),
-    ("aborted read", |run, rng| of_record(run, rng, Damage::AbortedRead)),
-    ("reordered records", |run, rng| in_a_poll(run, rng, |records, at| records.swap(at, at + 1))),
-    ("skipped record", |run, rng| in_a_poll(run, rng, |records, at| drop(records.remove(at)))),
-    ("changed record", |run, rng| in_a_poll(run, rng, |records, at| records[at][1] = json!(-77))),
-    ("two owners", two_owners),
-    ("commit that goes back", commit_goes_back),
-    ("end that goes back for one client", end_goes_back),
-    ("stale end", stale_end),
-    ("empty lookup by time", empty_lookup),
-    ("undone deletion", undone_deletion),
-    ("broker crash", crash),
-    ("share record that is delivered after its acceptance", delivered_again),
-    ("share record that is archived by its release", archived_by_release),
-    ("share group that starts beyond the log", starts_beyond_the_log),
+    ("lost record", |run, places, rng| of_record(run, places, rng, Damage::Loss)),
+    ("record that is lost later", |run, places, rng| of_record(run, places, rng, Damage::LateLoss)),
+    ("duplicate", |run, places, rng| of_record(run, places, rng, Damage::Duplicate)),
+    ("aborted read", |run, places, rng| of_record(run, places, rng, Damage::AbortedRead)),
+    ("reordered records", |run, places, rng| {
+        in_a_poll(run, places, rng, |records, at| records.swap(at, at + 1))
+    }),
+    ("skipped record", |run, places, rng| {
+        in_a_poll(run, places, rng, |records, at| drop(records.remove(at)))
+    }),
+    ("changed record", |run, places, rng| {
+        in_a_poll(run, places, rng, |records, at| records[at][1] = json!(-77))
+    }),
+    ("two owners", |run, _, rng| two_owners(run, rng)),
+    ("commit that goes back", |run, _, rng| commit_goes_back(run, rng)),
+    ("end that goes back for one client", |run, _, rng| end_goes_back(run, rng)),
+    ("stale end", |run, _, rng| stale_end(run, rng)),
+    ("empty lookup by time", |run, _, rng| empty_lookup(run, rng)),
+    ("undone deletion", |run, _, rng| undone_deletion(run, rng)),
+    ("broker crash", |run, _, rng| crash(run, rng)),
+    ("share record that is delivered after its acceptance", |run, _, rng| {
+        delivered_again(run, rng)
+    }),
+    ("share record that is archived by its release", |run, _, rng| archived_by_release(run, rng)),
+    ("share group that starts beyond the log", |run, _, rng| starts_beyond_the_log(run, rng)),
 ];
 
 impl Recording {
     /// The positions of the successful completions of this function.
     fn done<'r>(&'r self, f: &'r str) -> impl Iterator<Item = usize> + 'r {
         (1..self.0.len()).filter(move |at| self.0[*at]["f"] == f && self.0[*at]["type"] == "ok")
+    }
+
+    /// The same, or none if the run may lose records.
+    fn done_if_durable<'r>(&'r self, f: &'r str) -> impl Iterator<Item = usize> + 'r {
+        (!self.may_lose_records()).then(|| self.done(f)).into_iter().flatten()
+    }
+
+    /// Each of those with each partition in its answer, in random order.
+    fn answers(&self, f: &str, rng: &mut StdRng) -> Vec<(usize, String)> {
+        let keys = |at: usize| fields(&self.0[at]).map(move |(key, _)| (at, key.clone()));
+        shuffled(self.done_if_durable(f).flat_map(keys).collect(), rng)
     }
 
     fn invocation(&self, completion: usize) -> usize {
@@ -91,15 +127,24 @@ impl Recording {
     }
 }
 
+/// Judging a place may take a pass over all rows. So the first that fits is taken from a random order, instead of judging all.
+fn shuffled<T>(mut places: Vec<T>, rng: &mut StdRng) -> Vec<T> {
+    places.shuffle(rng);
+    places
+}
+
 /// The members of a row's value by their names.
 fn fields(row: &Value) -> impl Iterator<Item = (&String, &Value)> {
     row["value"].as_object().into_iter().flatten()
 }
 
-fn of_record(run: &mut Recording, rng: &mut StdRng, damage: Damage) -> Option<usize> {
-    let copied = run.copied();
-    let record =
-        intact(run).into_iter().filter(|(_, record)| !copied.contains(record)).choose(rng)?;
+fn of_record(
+    run: &mut Recording,
+    places: &Places,
+    rng: &mut StdRng,
+    damage: Damage,
+) -> Option<usize> {
+    let record = places.single.iter().choose(rng)?;
     let (row, config) = (&run.0[record.0], &run.0[0]["config"]);
     let is_violation = match damage {
         Damage::Duplicate => config["idempotence"] == true && config["acks"] == "all",
@@ -107,17 +152,17 @@ fn of_record(run: &mut Recording, rng: &mut StdRng, damage: Damage) -> Option<us
         Damage::AbortedRead => row["f"] == "txn" || acknowledged(row) == sent(row),
         _ => config["acks"] == "all",
     };
-    is_violation.then(|| plant(run, damage, &record))?;
+    is_violation.then(|| plant(run, damage, record))?;
     Some(record.0)
 }
 
 /// Changes the middle one of three consecutive records in a poll.
 fn in_a_poll(
     run: &mut Recording,
+    Places { intact: safe, .. }: &Places,
     rng: &mut StdRng,
     change: fn(&mut Vec<Value>, usize),
 ) -> Option<usize> {
-    let safe = BTreeSet::from_iter(intact(run).into_iter().map(|(_, record)| record));
     let mut places = Vec::new();
     for at in run.done("poll").chain(run.done("txn")) {
         let first_poll = items(&run.0[at]["value"]).find(|step| step[0] == "poll");
@@ -159,20 +204,16 @@ fn two_owners(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
 
 /// The coordinator answers with a group's first commit, or with none, after several later ones.
 fn commit_goes_back(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
-    let mut places = Vec::new();
-    for at in run.done("committed").filter(|_| !run.may_lose_records()) {
-        for (key, _) in fields(&run.0[at]) {
-            let earlier = run.0[..run.invocation(at)]
-                .iter()
-                .filter(|row| row["type"] == "ok" && row["group"] == run.0[at]["group"]);
-            let offset = |row: &Value| {
-                row[if row["f"] == "commit" { "value" } else { "offsets" }][key].as_i64()
-            };
-            let commits = BTreeSet::from_iter(earlier.filter_map(offset));
-            places.extend((commits.len() > 3).then(|| (at, key.clone(), commits.first().copied())));
-        }
-    }
-    let (at, key, first) = places.into_iter().choose(rng)?;
+    let (at, key, first) = run.answers("committed", rng).into_iter().find_map(|(at, key)| {
+        let earlier = run.0[..run.invocation(at)]
+            .iter()
+            .filter(|row| row["type"] == "ok" && row["group"] == run.0[at]["group"]);
+        let offset = |row: &Value| {
+            row[if row["f"] == "commit" { "value" } else { "offsets" }][&key].as_i64()
+        };
+        let commits = BTreeSet::from_iter(earlier.filter_map(offset));
+        (commits.len() > 3).then(|| (at, key, commits.first().copied()))
+    })?;
     run.0[at]["value"][key] = json!([first, None].into_iter().choose(rng)?);
     Some(at)
 }
@@ -184,7 +225,7 @@ fn ends(run: &Recording) -> Vec<(usize, String)> {
             fields(&run.0[at]).filter(|(_, answer)| answer["high_watermark"].as_i64() > Some(1));
         known.map(move |(key, _)| (at, key.clone()))
     };
-    run.done("list-offsets").filter(|_| !run.may_lose_records()).flat_map(of_row).collect()
+    run.done_if_durable("list-offsets").flat_map(of_row).collect()
 }
 
 fn lower_end(run: &mut Recording, at: usize, key: &str) -> Option<usize> {
@@ -207,12 +248,12 @@ fn end_goes_back(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
 
 /// A new client is told too low an end, by a leader that cannot have been a deposed one.
 fn stale_end(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
-    let (mut first_answers, all) = (BTreeMap::new(), ends(run));
-    let is_certain = |(at, key): &&(usize, String)| {
-        *first_answers.entry(key.clone()).or_insert(*at) < run.invocation(*at)
-            && run.has_steady_leader(key, *at)
-    };
-    let (at, key) = all.iter().filter(is_certain).choose(rng)?;
+    let all = ends(run);
+    let first_answers = BTreeMap::from_iter(all.iter().rev().map(|(at, key)| (key.clone(), *at)));
+    let all = shuffled(all, rng);
+    let (at, key) = all.iter().find(|(at, key)| {
+        first_answers[key] < run.invocation(*at) && run.has_steady_leader(key, *at)
+    })?;
     for row in [run.invocation(*at), *at] {
         run.0[row]["process"] = json!(9_000);
     }
@@ -221,30 +262,25 @@ fn stale_end(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
 
 /// A lookup by time finds nothing, although its record had been read.
 fn empty_lookup(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
-    let mut places = Vec::new();
-    for at in run.done("offsets-for-times").filter(|_| !run.may_lose_records()) {
-        let invoked = run.invocation(at);
-        for (key, answer) in
-            fields(&run.0[at]).filter(|(key, _)| run.0[invoked]["value"][key].as_i64() >= Some(0))
-        {
-            let offset = answer.as_i64().or(answer["offset"].as_i64());
-            let records = run.0[..invoked]
-                .iter()
-                .flat_map(|row| items(&row["value"]))
-                .flat_map(|step| items(&step[1][key]));
-            let was_read =
-                offset.is_some() && records.into_iter().any(|record| record[0].as_i64() == offset);
-            places.extend((was_read && run.has_steady_leader(key, at)).then(|| (at, key.clone())));
-        }
-    }
-    let (at, key) = places.into_iter().choose(rng)?;
+    let (at, key) = run.answers("offsets-for-times", rng).into_iter().find(|(at, key)| {
+        let (invoked, answer) = (run.invocation(*at), &run.0[*at]["value"][key]);
+        let offset = answer.as_i64().or(answer["offset"].as_i64());
+        let mut records = run.0[..invoked]
+            .iter()
+            .flat_map(|row| items(&row["value"]))
+            .flat_map(|step| items(&step[1][key]));
+        run.0[invoked]["value"][key].as_i64() >= Some(0)
+            && offset.is_some()
+            && records.any(|record| record[0].as_i64() == offset)
+            && run.has_steady_leader(key, *at)
+    })?;
     run.0[at]["value"][key] = Value::Null;
     Some(at)
 }
 
 /// After a deletion, a new consumer receives the first record of the log.
 fn undone_deletion(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
-    let deletion = run.done("delete-records").filter(|_| !run.may_lose_records()).choose(rng)?;
+    let deletion = run.done_if_durable("delete-records").choose(rng)?;
     let key = fields(&run.0[deletion]).find(|(_, start)| start.as_i64() > Some(0))?.0.clone();
     let sends = run.0[..deletion].iter().flat_map(|row| items(&row["value"]));
     let record =
@@ -313,7 +349,7 @@ fn delivered_again(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
             || run.has_steady_leader(key, *at)
     };
     let accepted = settled(run, "accept").into_iter().filter(is_early).sample(rng, 50);
-    let (accepted, key, offset) = accepted.into_iter().filter(is_certain).choose(rng)?;
+    let (accepted, key, offset) = shuffled(accepted, rng).into_iter().find(is_certain)?;
     let delivery = |row: &Value| {
         let at = items(&row["value"][&key]).position(|record| record[0] == offset)?;
         Some((row["value"][&key][at].clone(), row["deliveries"][&key][at].as_i64()?))
@@ -346,7 +382,7 @@ fn archived_by_release(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
     };
     let some = firsts.filter(|(at, ..)| time(&run.0[*at]) > drops).sample(rng, 50);
     let (released, key, offset) =
-        some.into_iter().filter(is_passed_before_next_fault).choose(rng)?;
+        shuffled(some, rng).into_iter().find(is_passed_before_next_fault)?;
     let is_again = |row: &Value| {
         row["f"] == "share-fetch" && items(&row["value"][&key]).any(|record| record[0] == offset)
     };

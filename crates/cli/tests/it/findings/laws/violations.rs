@@ -1,6 +1,7 @@
 //! A violation of any kind, planted anywhere in a real recording, is a finding that the recording does not have.
 
 use super::super::items;
+use super::plants::Places;
 use super::{Recording, plants, recordings, rng_for, setting};
 use perjury_checker::{Judgement, Report};
 use rand::rngs::StdRng;
@@ -59,15 +60,18 @@ struct Planted {
     is_during_fault: bool,
 }
 
-fn planted(run: &Recording, plant: plants::Plant, rng: &mut StdRng) -> Option<Planted> {
+/// `spare` is an unchanged copy of the recording, if one is left over. Copying takes longer than most searches for a place.
+fn planted(
+    (run, places): (&Recording, &Places),
+    spare: &mut Option<Recording>,
+    plant: plants::Plant,
+    rng: &mut StdRng,
+) -> Option<Planted> {
     let mut last = None;
     for _ in 0..DRAWS {
-        let mut damaged = run.clone();
-        let Some(at) = plant(&mut damaged, rng) else { break };
-        if last
-            .insert(Planted { run: damaged, at, is_during_fault: is_during_fault(run, at) })
-            .is_during_fault
-        {
+        let Some(at) = plant(spare.get_or_insert_with(|| run.clone()), places, rng) else { break };
+        let one = Planted { run: spare.take()?, at, is_during_fault: is_during_fault(run, at) };
+        if last.insert(one).is_during_fault {
             break;
         }
     }
@@ -82,7 +86,8 @@ fn has_new_finding(before: &Report, after: &Report) -> bool {
 fn a_planted_violation_is_a_new_finding() {
     let (mut counts, mut missed) = (BTreeMap::<_, Count>::new(), Vec::new());
     for (name, run) in recordings().filter(|(name, _)| !WITH_ANY_DAMAGE.contains(&name.as_str())) {
-        let (before, mut rng) = (run.clone().checked(), rng_for(&name));
+        let (before, mut rng) = (run.checked(), rng_for(&name));
+        let (places, mut spare) = (Places::of(&run), None);
         let bugs = items(&run.0[0]["cluster"]["bugs"]).filter_map(Value::as_str);
         let own = Vec::from_iter(signatures(&before).into_iter().chain(bugs));
         let is_same = |kind: &str| own.iter().any(|name| SAME_AS_BUG.contains(&(kind, name)));
@@ -90,8 +95,10 @@ fn a_planted_violation_is_a_new_finding() {
             let times =
                 RARE.iter().find(|(word, _)| kind.contains(word)).map_or(1, |(_, times)| *times);
             for _ in 0..times * setting("PERJURY_DAMAGE_ROUNDS") {
-                let Some(one) = planted(&run, plant, &mut rng) else { break };
-                let is_found = has_new_finding(&before, &one.run.clone().checked());
+                let Some(one) = planted((&run, &places), &mut spare, plant, &mut rng) else {
+                    break;
+                };
+                let is_found = has_new_finding(&before, &one.run.checked());
                 if !is_found {
                     let file = one.run.save(&format!("{name}-{}", one.at + 1));
                     missed.push(format!("{kind} in line {} of {}", one.at + 1, file.display()));
