@@ -6,7 +6,7 @@ from pathlib import Path
 import perjury
 import pytest
 
-CONSUMER = Path(__file__).parents[3] / "app/examples/python/consumer.py"
+CONSUMER = Path(__file__).parents[3] / "record/app/examples/python/consumer.py"
 TOPICS = {"input": "orders", "effects": "topic:invoices"}
 
 
