@@ -15,7 +15,7 @@
 //! real time as in Daudjee and Salem (2004, 2006).
 //!
 //! ```
-//! use crate::isolation::{Isolation, Level, Sessions, Transaction, check};
+//! use perjury_objects::isolation::{Isolation, Level, Sessions, Transaction, check};
 //!
 //! // Both read the initial value 0 of both keys, and each writes one of them.
 //! let skew = |writes| Transaction {
