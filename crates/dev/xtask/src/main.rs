@@ -66,7 +66,7 @@ enum Command {
     Install,
     /// Run oxlint, ruff and mypy on the files that are not exempt.
     Lint,
-    /// Check the project's own rules, such as the code map and the length of files.
+    /// Check the project's own rules, such as the direction between folders and the length of files.
     Tidy,
     /// Measure the speed and memory of the checker, the recorder and the index.
     Bench(bench::Args),

@@ -26,7 +26,7 @@ use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(super) const DESCRIPTION: Description = Description {
+pub(super) static DESCRIPTION: Description = Description {
     name: "compacted",
     what: "clients overwrite the keys of a compacted topic, delete them with tombstones, and read them back from the beginning",
     finds: &[

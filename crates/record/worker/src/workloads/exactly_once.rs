@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-pub(super) const DESCRIPTION: Description = Description {
+pub(super) static DESCRIPTION: Description = Description {
     name: "exactly-once",
     what: "processors consume from one topic and produce to another, and commit consumed offsets with their outputs, \
            while feeders write inputs in transactions",

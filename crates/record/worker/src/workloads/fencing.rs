@@ -13,7 +13,7 @@ use perjury_report::promise::Promise;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(super) const DESCRIPTION: Description = Description {
+pub(super) static DESCRIPTION: Description = Description {
     name: "fencing",
     what: "pairs of producers take one transactional id from each other; the fenced one keeps writing, sometimes from within a paused \
            transaction",

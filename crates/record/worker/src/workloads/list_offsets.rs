@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-pub(super) const DESCRIPTION: Description = Description {
+pub(super) static DESCRIPTION: Description = Description {
     name: "list-offsets",
     what: "several clients ask for end offset, high watermark, last stable offset and leader epoch of logs that grow",
     finds: &[

@@ -38,6 +38,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 /// Defines [`Workload`] with one variant for each module, which has the workload's `DESCRIPTION`.
+/// That is a static, since the code that a constant refers to is compiled again in every crate that uses it.
 macro_rules! workloads {
     ($($variant:ident in $module:ident,)*) => {
         /// The workloads that exist.

@@ -4,7 +4,7 @@ use super::{Clients, Description};
 use crate::plan::{Action, FaultType, WorkerPlan};
 use perjury_report::promise::Promise;
 
-pub(super) const DESCRIPTION: Description = Description {
+pub(super) static DESCRIPTION: Description = Description {
     name: "protocol",
     what: "many short random sequences of raw requests, with restarts, are compared with a model of Kafka",
     finds: &[

@@ -11,7 +11,7 @@ use crate::session::{Session, SessionError, Shared};
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(super) const DESCRIPTION: Description = Description {
+pub(super) static DESCRIPTION: Description = Description {
     name: "queue",
     what: "clients send unique values to the partitions of one topic, and consumers with assigned partitions poll them",
     finds: &[

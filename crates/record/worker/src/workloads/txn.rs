@@ -13,7 +13,7 @@ use crate::session::{Session, SessionError, Shared};
 use perjury_report::promise::Promise;
 use std::sync::Arc;
 
-pub(super) const DESCRIPTION: Description = Description {
+pub(super) static DESCRIPTION: Description = Description {
     name: "txn",
     what: "transactions send to and poll from the partitions of one topic, some are aborted or torn down on purpose, \
            and observers read committed and uncommitted",

@@ -31,7 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-pub(super) const DESCRIPTION: Description = Description {
+pub(super) static DESCRIPTION: Description = Description {
     name: "admin",
     what: "clients create, extend and delete topics and delete records, while others send and poll",
     finds: &[

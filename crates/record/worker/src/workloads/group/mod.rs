@@ -36,7 +36,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-pub(super) const DESCRIPTION: Description = Description {
+pub(super) static DESCRIPTION: Description = Description {
     name: "group",
     what: "a consumer group reads what others send; members join, leave and hang, and commit before or after processing",
     finds: &[
