@@ -106,7 +106,7 @@ pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
     rows(example).map(|row| of_row(ctx, example, row, None)).collect()
 }
 
-/// The same, with what each did with the example's record.
+/// The links of an example's operations, each with what its operation did with the example's record.
 pub(super) fn of_case(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
     let known = |row| with_record(ctx, example, row).or_else(|| with_start(ctx, example, row));
     rows(example).map(|row| of_row(ctx, example, row, known(row))).collect()

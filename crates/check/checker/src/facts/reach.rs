@@ -32,7 +32,7 @@ pub(crate) enum Reach {
     /// Those about the offsets from `first` to `last` of the proof's topic-partition. A log that was cut gives out its offsets
     /// again, so `writer` may say whose records are meant.
     Records { damage: Damage, first: i64, last: i64, writer: Option<usize> },
-    /// Those about the records of the transaction that ended in the row `writer`, in any topic-partition.
+    /// The cases about the records of the transaction that ended in the row `writer`, in any topic-partition.
     Transaction { damage: Damage, writer: usize },
     /// The cases that rest on the offsets from `first` on of the proof's topic-partition, both before and after the log got another version
     /// at this time. They share the event with the proof, but a cause that they prove themselves comes first.
@@ -147,7 +147,7 @@ impl Reaches {
         Reaches::indexed(findings, true)
     }
 
-    /// The same, but no proof reaches beyond its topic-partition. So each topic-partition gets samples of its own.
+    /// An index in which no proof reaches beyond its topic-partition, so that each topic-partition gets samples of its own.
     pub(crate) fn by_partition(findings: &[Reached]) -> Reaches {
         Reaches::indexed(findings, false)
     }

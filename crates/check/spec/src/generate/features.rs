@@ -123,7 +123,7 @@ impl Features {
         }
     }
 
-    /// Those of a cluster with Kafka's defaults that removes no records.
+    /// The features of a cluster with Kafka's defaults that removes no records.
     pub(super) fn plain(partitions: usize, consumers: Vec<(Consumer, bool)>) -> Self {
         Features {
             partitions,

@@ -95,7 +95,8 @@ pub fn generate(seed: u64) -> Generated {
     generate_with(seed, Rare::random(&mut ChaCha8Rng::seed_from_u64(!seed)))
 }
 
-/// The same with these rare features. A test that keeps a seed names them, so that a new one does not change its history.
+/// Generates the history of a seed with these rare features. A test that keeps a seed names them, so that a new feature does not
+/// change its history.
 pub fn generate_with(seed: u64, rare: Rare) -> Generated {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let features = Features::random(&mut random, rare);

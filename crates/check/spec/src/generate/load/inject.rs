@@ -17,7 +17,7 @@ struct Site {
     writer: usize,
     reader: usize,
     at: usize,
-    /// The same as `at`, if the run has no other.
+    /// A second topic-partition, or `at` again if the run has only one.
     other: usize,
 }
 
