@@ -17,7 +17,7 @@ struct Site {
     writer: usize,
     reader: usize,
     at: usize,
-    /// A second topic-partition, or `at` again if the run has only one.
+    /// The second partition of a defect that needs two, or else `at` again.
     other: usize,
 }
 
