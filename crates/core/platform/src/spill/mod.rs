@@ -1,6 +1,8 @@
 //! Spills memory beyond a limit to disk.
 
 #[cfg(target_os = "linux")]
+mod alarm;
+#[cfg(target_os = "linux")]
 mod paging;
 mod tuning;
 
@@ -28,7 +30,7 @@ pub enum SpillError {
     Allocator(i32),
 }
 
-/// From now on this process takes its memory from a file in `folder`, and keeps at most about `limit` bytes of it resident.
+/// From now on this process takes its memory from a file in `folder`, and keeps at most `limit` bytes of it resident.
 ///
 /// # Errors
 /// When the folder is unusable or not on a disk, or the allocator fails. The process then continues in memory.

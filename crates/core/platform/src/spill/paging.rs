@@ -5,20 +5,16 @@
 //! again when they are touched. So any code that works in memory also works on disk, and the more sequential its accesses, the
 //! faster it runs.
 //!
-//! A timer interrupts the running thread every few milliseconds, and that thread releases the pages. A separate monitoring thread
-//! would fall behind: pages are loaded faster than they are released.
+//! An [alarm](super::alarm) interrupts each thread, and that thread releases the pages. A separate monitoring thread would fall behind:
+//! pages are loaded faster than they are released.
 
-#![expect(
-    unsafe_code,
-    reason = "installs jemalloc hooks that map memory, and a timer handler that releases it"
-)]
+#![expect(unsafe_code, reason = "installs jemalloc hooks that map memory, and releases it")]
 
-use crate::spill::SpillError;
-use nix::errno::Errno;
+use crate::spill::{SpillError, alarm};
 use nix::fcntl::{FallocateFlags, fallocate};
 use nix::libc;
 use nix::sys::mman::{MapFlags, MmapAdvise, ProtFlags, madvise, mmap};
-use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction, signal};
+use nix::sys::signal::{SigHandler, Signal, signal};
 use std::ffi::{CString, c_uint, c_void};
 use std::fs::File;
 use std::io::{self, Write};
@@ -29,6 +25,7 @@ use std::path::Path;
 use std::ptr::{self, NonNull};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, OnceLock};
+use std::time::Duration;
 use tikv_jemalloc_sys::{extent_hooks_t, mallctl};
 
 /// The reserved address space: larger than any of today's disks.
@@ -37,8 +34,11 @@ const SPACE: usize = 1 << 43;
 const STEP: usize = 1 << 28;
 /// The exit code for an internal failure.
 const FAILED: i32 = 255;
-/// The CPU time between two checks of memory use.
-const EVERY: libc::timeval = libc::timeval { tv_sec: 0, tv_usec: 2_000 };
+/// How many bytes a thread may map in a microsecond. The kernel maps many cached pages at each fault, so this is several times the speed of
+/// copying memory.
+const MAPPED_PER_MICROSECOND: usize = 1 << 16;
+/// The least and the most microseconds between two checks of memory use.
+const PERIOD: [usize; 2] = [250, 10_000];
 
 /// The mapped file.
 struct Space {
@@ -97,7 +97,11 @@ pub(crate) fn start(limit: usize, folder: &Path) -> Result<(), SpillError> {
         space.claim(STEP);
     }
     take_over()?;
-    watch().map_err(|error| SpillError::Unwatched(error.into()))
+    // Half of the limit is for the pages that all threads load before their next checks.
+    let threads = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
+    let period = (limit / 2 / threads / MAPPED_PER_MICROSECOND).clamp(PERIOD[0], PERIOD[1]);
+    alarm::start(Duration::from_micros(period as u64), release_if_full)
+        .map_err(|error| SpillError::Unwatched(error.into()))
 }
 
 /// A file without a name in this folder, which must be on a disk.
@@ -114,22 +118,10 @@ fn file_in(folder: &Path) -> Result<File, SpillError> {
     Ok(file)
 }
 
-fn watch() -> nix::Result<()> {
-    extern "C" fn look(_: libc::c_int) {
-        let errno = Errno::last_raw();
-        // The other half is for the pages that are loaded before the next check.
-        let is_full = |space: &&Space| space.resident().is_none_or(|bytes| bytes > space.limit / 2);
-        SPILL.get().filter(is_full).into_iter().for_each(Space::let_go);
-        Errno::set_raw(errno);
-    }
-    let action = SigAction::new(SigHandler::Handler(look), SaFlags::SA_RESTART, SigSet::empty());
-    let timer = libc::itimerval { it_interval: EVERY, it_value: EVERY };
-    // SAFETY: the handler makes two system calls, and neither allocates nor locks. Children do not inherit the timer.
-    unsafe {
-        sigaction(Signal::SIGPROF, &action)?;
-        Errno::result(libc::setitimer(libc::ITIMER_PROF, &raw const timer, ptr::null_mut()))
-            .map(drop)
-    }
+/// Runs in a signal handler: it makes two system calls, and neither allocates nor locks.
+fn release_if_full() {
+    let is_full = |space: &&Space| space.resident().is_none_or(|bytes| bytes > space.limit / 2);
+    SPILL.get().filter(is_full).into_iter().for_each(Space::let_go);
 }
 
 /// Makes all arenas take their memory from the file.
