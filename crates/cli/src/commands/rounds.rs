@@ -4,6 +4,8 @@ use super::leftovers;
 use super::run::{Consent, Stderr, accept, calibrated};
 use crate::{consent, signals, stores};
 use anyhow::{Context, Result};
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike;
 use perjury_run::{CheckConfig, Clusters, Finished, Rounds, RunError, RunPlan, Stop};
 use perjury_store::{RunId, Store};
 use std::io::Write;
@@ -15,7 +17,8 @@ use tokio::sync::mpsc;
 /// For how long runs go on reading back after the executor has gone or has given up on them.
 const LAST_READS: Duration = Duration::from_secs(20);
 
-/// Executes the runs that each line of standard input names, and answers with a line that is empty or says what went wrong.
+/// Executes the runs that each line of standard input names, and answers with a line that is empty or says what went wrong. Its
+/// last line has its CPU time.
 pub(super) fn serve(folder: &Path, quiet: bool) -> Result<ExitCode> {
     let (store, console, this) =
         (stores::made(folder)?, Stderr { quiet }, std::env::current_exe()?);
@@ -48,8 +51,17 @@ pub(super) fn serve(folder: &Path, quiet: bool) -> Result<ExitCode> {
             }
         }
         rounds.end().await;
+        // The executor may be gone.
+        let _ = writeln!(std::io::stdout(), "{}{}", perjury_campaign::CPU_MS, cpu_ms());
         Ok(ExitCode::SUCCESS)
     })
+}
+
+/// The CPU time of this process and of the nodes that it has ended, in milliseconds.
+fn cpu_ms() -> i64 {
+    let all = [UsageWho::RUSAGE_SELF, UsageWho::RUSAGE_CHILDREN].into_iter();
+    let used = all.filter_map(|who| getrusage(who).ok());
+    used.map(|used| (used.user_time() + used.system_time()).num_milliseconds()).sum()
 }
 
 /// The end of the input comes when the last holder of the other side is gone, also when it was killed.

@@ -2,8 +2,6 @@
 //! service.
 
 use async_trait::async_trait;
-use nix::sys::resource::{UsageWho, getrusage};
-use nix::sys::time::TimeValLike;
 use parking_lot::Mutex;
 use perjury_run::{Access, MachineClusters, RunPlan};
 use perjury_store::RunDir;
@@ -26,6 +24,8 @@ const LINES_KEPT: usize = 20;
 
 /// What begins a line for the child that has something to install instead of runs.
 pub const INSTALL: &str = "install ";
+/// What begins the last line of that child. The CPU time that it and its clusters have used follows, in milliseconds.
+pub const CPU_MS: &str = "cpu-ms ";
 
 /// Executes one run in a directory that holds its `plan.json`.
 #[async_trait]
@@ -109,7 +109,7 @@ impl ProcessExecutor {
         let answers = child.stdout.take().map(|stdout| BufReader::new(stdout).lines());
         // Waiting would close it, and its end tells the child that this service is gone.
         let lifeline = child.stdin.take();
-        Ok(Running { child, lifeline, answers, said })
+        Ok(Running { child, lifeline, answers, said, cpu_ms: None })
     }
 
     /// Gives a line to the child that executes rounds, and waits until it is done with it.
@@ -178,21 +178,31 @@ struct Running {
     answers: Option<Lines<BufReader<ChildStdout>>>,
     /// The last lines on its standard error.
     said: Option<JoinHandle<VecDeque<String>>>,
+    /// The CPU time that it has reported on its way out.
+    cpu_ms: Option<u64>,
 }
 
 impl Running {
     /// When it is done with a line it answers with one, which is empty or says what went wrong.
     async fn ask(&mut self, line: &str) -> Option<String> {
         self.lifeline.as_mut()?.write_all(format!("{line}\n").as_bytes()).await.ok()?;
-        self.answers.as_mut()?.next_line().await.ok()?
+        self.answer().await
     }
 
-    /// Tells it to stop, and waits until it has.
+    /// Its next answer; none once it is ending.
+    async fn answer(&mut self) -> Option<String> {
+        let line = self.answers.as_mut()?.next_line().await.ok()??;
+        self.cpu_ms = line.strip_prefix(CPU_MS).and_then(|ms| ms.parse().ok());
+        self.cpu_ms.is_none().then_some(line)
+    }
+
+    /// Tells it to stop, waits until it has, and adds its CPU time to `cpu_ms`.
     async fn end(mut self, cpu_ms: &AtomicU64) -> Result<(), String> {
-        drop(self.lifeline);
-        let status = ended(&mut self.child, cpu_ms)
-            .await
-            .map_err(|e| format!("cannot wait for the run: {e}"))?;
+        self.lifeline = None;
+        let status =
+            ended(&mut self.child).await.map_err(|e| format!("cannot wait for the run: {e}"))?;
+        while status.success() && self.cpu_ms.is_none() && self.answer().await.is_some() {}
+        cpu_ms.fetch_add(self.cpu_ms.unwrap_or(0), Ordering::Relaxed);
         let said: Vec<String> = match self.said {
             Some(lines) => lines.await.unwrap_or_default().into(),
             None => Vec::new(),
@@ -207,32 +217,12 @@ impl Running {
 }
 
 /// Waits for a child whose standard input is closed; one that does not end is killed, and its guard ends its cluster.
-async fn ended(child: &mut Child, cpu_ms: &AtomicU64) -> std::io::Result<ExitStatus> {
-    if let Ok(status) = tokio::time::timeout(STOP_TIME_MAX, reaped(child, cpu_ms)).await {
+async fn ended(child: &mut Child) -> std::io::Result<ExitStatus> {
+    if let Ok(status) = tokio::time::timeout(STOP_TIME_MAX, child.wait()).await {
         return status;
     }
     child.start_kill()?;
-    reaped(child, cpu_ms).await
-}
-
-/// Waits for a child, and adds its CPU time to `cpu_ms`. The system tells only the sum over all children that have been reaped, so they
-/// take turns.
-async fn reaped(child: &mut Child, cpu_ms: &AtomicU64) -> std::io::Result<ExitStatus> {
-    static TURN: Mutex<()> = Mutex::new(());
-    let mut waiting = std::pin::pin!(child.wait());
-    std::future::poll_fn(|context| {
-        let (_turn, before) = (TURN.lock(), cpu_ms_of_children());
-        let polled = waiting.as_mut().poll(context);
-        cpu_ms.fetch_add(cpu_ms_of_children().saturating_sub(before), Ordering::Relaxed);
-        polled
-    })
-    .await
-}
-
-/// The CPU time of all children of this process that have ended, and of theirs, in milliseconds.
-fn cpu_ms_of_children() -> u64 {
-    getrusage(UsageWho::RUSAGE_CHILDREN)
-        .map_or(0, |used| (used.user_time() + used.system_time()).num_milliseconds().unsigned_abs())
+    child.wait().await
 }
 
 async fn last_lines(reader: impl tokio::io::AsyncBufRead + Unpin) -> VecDeque<String> {

@@ -35,7 +35,7 @@ pub use campaign_store::{
 pub use deleted_runs::trend;
 pub use digest::{Digest, DigestEntry, EntryKind};
 pub use examples::{EXAMPLE_PLANS, ExamplePlan};
-pub use executor::{Executor, INSTALL, ProcessExecutor};
+pub use executor::{CPU_MS, Executor, INSTALL, ProcessExecutor};
 pub use findings::DescribedFinding;
 pub use grid::{BuildGrid, runs_of_promise};
 pub use matrix::{
