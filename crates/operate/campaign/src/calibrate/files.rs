@@ -60,8 +60,7 @@ impl Calibrations {
     /// # Errors
     /// If the design is invalid, or on a file system error.
     pub fn create(&self, design: &Design, now: DateTime<Utc>) -> Result<String, CalibrationError> {
-        let trials = Trials::new(design.clone(), Vec::new());
-        let runs = trials.open_runs()?;
+        let (trials, runs) = Trials::plan(design.clone(), Vec::new())?;
         create_private(&self.root).map_err(StoreError::io("create", &self.root))?;
         let many = || "of this moment: a thousand were begun".to_owned();
         let id = free_name(&self.root, "", now)

@@ -3,6 +3,7 @@
 use super::files::{CALIBRATION, Calibrations, campaigns_in};
 use super::trials::Trials;
 use crate::campaign_store::CampaignStoreError;
+use crate::matrix::Resolved;
 use chrono::Utc;
 use perjury_store::{Store, write_json};
 use serde_json::{Map, Value};
@@ -22,9 +23,8 @@ pub(crate) fn migrate(store: &Store) -> Result<(), CampaignStoreError> {
         }
         let is_complete = calibrations.load(&id).is_ok_and(|result| result.complete);
         if !is_complete
-            && let Some(trials) = trials_in(&folder)
+            && let Some((trials, runs)) = trials_in(&folder)
             && campaigns_in(&folder)?.list().is_empty()
-            && let Ok(runs) = trials.open_runs()
         {
             trials.submit(&folder, &runs, Utc::now())?;
         }
@@ -42,12 +42,12 @@ fn with_time_scale(path: &Path) -> Option<(Value, bool)> {
 }
 
 /// The run of a line that a crash has cut short is repeated.
-fn trials_in(folder: &Path) -> Option<Trials> {
+fn trials_in(folder: &Path) -> Option<(Trials, Vec<Resolved>)> {
     let design = serde_json::from_value(with_time_scale(&folder.join("design.json"))?.0).ok()?;
     let lines = fs::read(folder.join("outcomes.jsonl")).unwrap_or_default();
     let lines = lines.split(|byte| *byte == b'\n');
     let outcomes = lines.filter_map(|line| serde_json::from_slice(line).ok()).collect();
-    Some(Trials::new(design, outcomes))
+    Trials::plan(design, outcomes).ok()
 }
 
 #[cfg(test)]
@@ -106,5 +106,11 @@ mod tests {
         let problems = Vec::from_iter(trials.outcomes.iter().map(|one| one.problem.as_deref()));
         assert_eq!(problems, [None, Some("in a pair"), Some("in a pair")]);
         assert_eq!((&trials.design, &trials.outcomes[0]), (&design, &first));
+        let mut keys = Vec::from_iter(trials.outcomes.iter().map(|one| one.key.clone()));
+        let mut planned = Vec::from_iter(design.trials().unwrap().iter().map(|one| one.key()));
+        keys.sort();
+        planned.sort();
+        assert_eq!(keys, planned);
+        assert!(trials.progress().starts_with("3 of 3 runs"), "{}", trials.progress());
     }
 }

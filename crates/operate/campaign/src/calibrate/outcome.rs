@@ -54,10 +54,9 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// The outcome of the run in this directory; `problem` is why it did not end as planned.
-    pub(super) fn of(trial: &Trial, dir: &RunDir, problem: Option<String>) -> Self {
-        let report: Option<Report> = dir.report().unwrap_or_default();
-        let mut outcome = Outcome {
+    /// What is known of a trial before its run.
+    pub(super) fn planned(trial: &Trial) -> Self {
+        Outcome {
             key: trial.key(),
             bug: trial.bug,
             workload: trial.cell.workload.into(),
@@ -65,10 +64,14 @@ impl Outcome {
             target: trial.cell.target.into(),
             seed: trial.seed,
             verdict: "none".into(),
-            run: Some(format!("{RUNS}/{}", dir.id())),
-            problem,
             ..Outcome::default()
-        };
+        }
+    }
+
+    /// Adds what the run in this directory has shown; `problem` is why it did not end as planned.
+    pub(super) fn after(self, dir: &RunDir, problem: Option<String>) -> Self {
+        let report: Option<Report> = dir.report().unwrap_or_default();
+        let mut outcome = Outcome { run: Some(format!("{RUNS}/{}", dir.id())), problem, ..self };
         let Some(report) = report else {
             outcome.problem.get_or_insert_with(|| "the run left no report".into());
             return outcome;

@@ -20,6 +20,8 @@ pub struct Trials {
     pub design: Design,
     /// In the order in which their runs ended.
     pub outcomes: Vec<Outcome>,
+    /// The trial of each run of its campaign, by the run's position. It moves to `outcomes` when the run has ended.
+    open: Vec<Option<Outcome>>,
     /// How many runs execute at a time. They mostly wait, so several per core do not disturb each other.
     pub parallel: NonZeroUsize,
     /// Whether to keep every run, not only those with an unexpected outcome.
@@ -27,16 +29,18 @@ pub struct Trials {
 }
 
 impl Trials {
-    pub(super) fn new(design: Design, outcomes: Vec<Outcome>) -> Trials {
-        Trials { design, outcomes, parallel: NonZeroUsize::MIN, keep: false }
-    }
-
-    /// The runs that have no outcome. The summary of each is its key.
-    pub(super) fn open_runs(&self) -> Result<Vec<Resolved>, DesignError> {
-        let done = BTreeSet::from_iter(self.outcomes.iter().map(|outcome| outcome.key.as_str()));
-        let mut trials = self.design.trials()?;
-        trials.retain(|trial| !done.contains(trial.key().as_str()));
-        trials.iter().map(|trial| Ok(Resolved::new(trial.key(), trial.plan()?))).collect()
+    /// The state after these outcomes, and the runs of the other trials.
+    pub(super) fn plan(
+        design: Design,
+        outcomes: Vec<Outcome>,
+    ) -> Result<(Trials, Vec<Resolved>), DesignError> {
+        let done = BTreeSet::from_iter(outcomes.iter().map(|outcome| outcome.key.clone()));
+        let (mut open, mut runs) = (Vec::new(), Vec::new());
+        for trial in design.trials()?.iter().filter(|trial| !done.contains(&trial.key())) {
+            open.push(Some(Outcome::planned(trial)));
+            runs.push(Resolved::new(trial.key(), trial.plan()?));
+        }
+        Ok((Trials { design, outcomes, open, parallel: NonZeroUsize::MIN, keep: false }, runs))
     }
 
     /// How far it has got, in one line.
@@ -47,7 +51,8 @@ impl Trials {
             let all = runs.clone().count();
             format!("{} of {all}", runs.filter(|one| one.found()).count())
         });
-        let (done, total) = (self.outcomes.len(), self.design.trials().map_or(0, |all| all.len()));
+        let done = self.outcomes.len();
+        let total = done + self.open.iter().flatten().count();
         format!(
             "{done} of {total} runs · bug found in {found} · correct cluster accused in {accused}"
         )
@@ -56,12 +61,11 @@ impl Trials {
 
 impl Search for Trials {
     fn learn(&mut self, ended: Ended<'_>) {
-        let trials = self.design.trials().unwrap_or_default();
         for &index in ended.indices {
+            let Some(dir) = ended.dir(index) else { continue };
+            let Some(planned) = self.open.get_mut(index).and_then(Option::take) else { continue };
             let run = &ended.runs[index];
-            let trial = trials.iter().find(|trial| trial.key() == run.summary);
-            let (Some(trial), Some(dir)) = (trial, ended.dir(index)) else { continue };
-            let mut outcome = Outcome::of(trial, &dir, run.problem.clone());
+            let mut outcome = planned.after(&dir, run.problem.clone());
             let is_kept = self.keep || outcome.is_unexpected();
             outcome.run = outcome.run.filter(|_| is_kept);
             self.outcomes.push(outcome);
