@@ -17,13 +17,13 @@ pub(super) fn migrate(campaigns: &CampaignStore) -> Result<(), StoreError> {
         }
         // The plan file of an uploaded campaign is only compared with what its shards send.
         let text = fs::read_to_string(&plan).ok().filter(|_| campaign["shards"].is_null());
-        if let Some(text) = text.as_deref().and_then(without_plan_tables) {
+        if let Some(text) = text.as_deref().and_then(with_todays_settings) {
             write_whole(&plan, text.as_bytes())?;
         }
     }
     for path in entries(&campaigns.store().root().join(".timetables")) {
         if let Some(mut timetable) = json_in(&path)
-            && let Some(text) = timetable["toml"].as_str().and_then(without_plan_tables)
+            && let Some(text) = timetable["toml"].as_str().and_then(with_todays_settings)
         {
             timetable["toml"] = text.into();
             write_json(&path, &timetable)?;
@@ -70,9 +70,17 @@ fn rename_settings(state: &mut Value) -> bool {
     has_changed
 }
 
-/// The plan file with settings in place of its tables `plan = {…}`, and with its former text as a comment. `None` if it has no such
-/// table, or one that no settings can replace: executing it then says what to change.
-fn without_plan_tables(text: &str) -> Option<String> {
+/// Releases up to 0.6.0 also took `formation_limit` for `formation_time_limit`. Returns whether this table had that key.
+fn rename_formation_limit(table: &mut Table) -> bool {
+    let former = table.remove("formation_limit").or_else(|| table.remove("formation-limit"));
+    let Some(limit) = former else { return false };
+    table.insert("formation_time_limit".to_owned(), limit);
+    true
+}
+
+/// The plan file with settings in place of its tables `plan = {…}` and of former names, and with its former text as a comment. `None` if
+/// it has neither, or a table that no settings can replace: executing it then says what to change.
+fn with_todays_settings(text: &str) -> Option<String> {
     let (mut file, mut has_changed) = (text.parse::<Table>().ok()?, false);
     for (key, value) in &mut file {
         let tables = match (key.as_str(), value) {
@@ -84,6 +92,7 @@ fn without_plan_tables(text: &str) -> Option<String> {
             _ => Vec::new(),
         };
         for table in tables {
+            has_changed |= rename_formation_limit(table);
             let Some(fields) = table.remove("plan") else { continue };
             let fields = serde_json::to_value(fields).ok()?;
             let over = Settings::of_plan_table(fields.as_object()?).ok()?;
@@ -109,11 +118,24 @@ mod tests {
                    [matrix]\nworkload = ['txn']\nclient = [{ plan = { client = { acks = 'all' } } }, { rate = 5 }]";
         let new = "name = 'old'\n[run]\ntime_limit = 9\nbudget = { gap_ms = 900 }\n\
                    [matrix]\nworkload = ['txn']\nclient = [{ acks = 'all' }, { rate = 5 }]";
-        let migrated = without_plan_tables(old).unwrap();
+        let migrated = with_todays_settings(old).unwrap();
         assert_eq!(parse_plan(&migrated).unwrap(), parse_plan(new).unwrap());
         assert!(old.lines().all(|line| migrated.contains(line)), "{migrated}");
         for unchanged in [migrated.as_str(), new, "[run]\nplan = { seed = 7 }", "[run"] {
-            assert_eq!(without_plan_tables(unchanged), None, "{unchanged}");
+            assert_eq!(with_todays_settings(unchanged), None, "{unchanged}");
+        }
+    }
+
+    #[test]
+    fn the_former_name_of_a_setting_is_replaced_wherever_a_plan_file_has_it() {
+        for rest in [
+            "[run]\nformation_limit = '7s'",
+            "[matrix]\nclient = [{ formation_limit = '7s' }, { rate = 5 }]",
+        ] {
+            let old = format!("name = 'old'\n{rest}");
+            let new = old.replace("formation_limit", "formation_time_limit");
+            let migrated = with_todays_settings(&old).unwrap();
+            assert_eq!(parse_plan(&migrated).unwrap(), parse_plan(&new).unwrap());
         }
     }
 

@@ -21,8 +21,6 @@ static FIELD_BY_NAME: LazyLock<BTreeMap<String, &'static str>> = LazyLock::new(|
             option.get_long().into_iter().chain(option.get_all_aliases().unwrap_or_default());
         all.extend(names.map(|name| (name.replace('-', "_"), field)));
     }
-    // Stored campaigns and timetables may have this key.
-    all.insert("formation_limit".to_owned(), "formation_time_limit");
     all
 });
 
@@ -124,9 +122,8 @@ mod tests {
     }
 
     #[test]
-    fn a_stored_plan_may_have_former_names() {
-        let stored = read("formation_limit = '7s'\nnetwork = 'host'").unwrap();
-        assert_eq!(Ok(stored), read("formation_time_limit = '7s'\nnetwork = 'direct'"));
+    fn a_stored_plan_may_have_the_former_name_of_a_network() {
+        assert_eq!(Ok(read("network = 'host'").unwrap()), read("network = 'direct'"));
     }
 
     #[test]
