@@ -1,5 +1,6 @@
 //! The report before anything is known.
 
+use crate::promise::Results;
 use crate::report::{Availability, ContractReport, Counts, Coverage, Report, SCHEMA, Verdict};
 use std::collections::BTreeMap;
 
@@ -10,6 +11,7 @@ impl Report {
             schema: SCHEMA.into(),
             verdict: Verdict::Unknown,
             files: Vec::new(),
+            promises: Results::default(),
             reasons: Vec::new(),
             reason_details: Vec::new(),
             notes: Vec::new(),

@@ -3,8 +3,9 @@
 pub use crate::anomaly::{Anomaly, Example, Owner};
 use crate::catalogue;
 use crate::finding::Finding;
-use crate::ledger::{Answer, Ledger};
+use crate::ledger::{Answer, Fates, Ledger};
 use crate::phrases;
+use crate::promise::Results;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -45,6 +46,17 @@ impl Verdict {
             Verdict::Valid => "valid",
             Verdict::Unknown => "unknown",
             Verdict::Invalid => "invalid",
+        }
+    }
+
+    /// The verdict for a reader. A valid run that lost or duplicated records says so: "valid, with loss".
+    #[must_use]
+    pub fn in_words(self, fates: &Fates) -> &'static str {
+        match (self, fates.lost > 0, fates.duplicated > 0) {
+            (Verdict::Valid, true, true) => "valid, with loss and duplicates",
+            (Verdict::Valid, true, false) => "valid, with loss",
+            (Verdict::Valid, false, true) => "valid, with duplicates",
+            _ => self.as_str(),
         }
     }
 
@@ -386,6 +398,10 @@ pub struct Report {
     /// What each file was taken for; absent for a history that was recorded in the native format.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<perjury_history::printed::FileAccount>,
+    /// The result of each promise of a cluster; absent if the history is not about a cluster, or if nothing could be checked.
+    #[serde(default, skip_serializing_if = "Results::is_unchecked")]
+    #[schemars(with = "BTreeMap<String, crate::promise::PromiseResult>")]
+    pub promises: Results,
     /// Codes of what is missing for a verdict; empty when nothing is.
     #[serde(default)]
     pub reasons: Vec<String>,
@@ -464,6 +480,11 @@ impl Report {
     /// Whether it compares two sides by id.
     pub fn is_of_sides(&self) -> bool {
         self.model == catalogue::files::SIDES_MODEL
+    }
+
+    /// Its verdict [for a reader](Verdict::in_words).
+    pub fn verdict_in_words(&self) -> &'static str {
+        self.verdict.in_words(&self.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default())
     }
 
     /// The names of the anomalies that the contract prohibits, in order.

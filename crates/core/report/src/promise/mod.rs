@@ -1,4 +1,10 @@
-//! The promises of a cluster as its users ask about them. Each rule of the checker names the one that it breaks.
+//! The promises of a cluster as its users ask about them, and the result that a check gives each.
+
+mod result;
+mod results;
+
+pub use result::{Breach, Damage, Lack, Occasions, PromiseResult};
+pub use results::Results;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -150,5 +156,11 @@ impl Promise {
     #[must_use]
     pub fn deciding_anomaly(self) -> &'static str {
         self.entry()[2]
+    }
+
+    /// What an occasion to break it is, for one and for several. At an occasion it could have broken, and the history would show that.
+    #[must_use]
+    pub fn occasion(self) -> (&'static str, &'static str) {
+        ("occasion", "occasions")
     }
 }
