@@ -52,6 +52,10 @@ pub(crate) fn header(
     if let Some((name, version)) = clients.map(ClientDriver::library) {
         written["client_library"] = json!(format!("{name} {version}"));
     }
+    let left = clients.map(|driver| driver.offer().left_to_librdkafka(&plan.worker));
+    if let Some(promises) = left.filter(|promises| !promises.is_empty()) {
+        written["left_to_librdkafka"] = json!(promises);
+    }
     let mut header = Header {
         name: Some(plan.name.clone()),
         started: Some(started.to_rfc3339_opts(SecondsFormat::Millis, true)),

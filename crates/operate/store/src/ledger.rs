@@ -1,5 +1,7 @@
 //! The totals of a run's ledger and the answer that follows from them, as its report states them, and their sum over runs.
 
+use perjury_report::Verdict;
+use perjury_report::ledger::Fates;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +23,17 @@ pub struct RunLedger {
     pub duplicated: u64,
     /// The lost records that a consumer had already received.
     pub lost_after_read: u64,
+}
+
+/// A stored verdict [for a reader](Verdict::in_words), such as `valid, with loss`.
+#[must_use]
+pub fn verdict_in_words(verdict: &str, ledger: Option<RunLedger>) -> String {
+    let RunLedger { lost, duplicated, .. } = ledger.unwrap_or_default();
+    let fates = Fates { lost, duplicated, ..Fates::default() };
+    match serde_json::from_value::<Verdict>(verdict.into()) {
+        Ok(known) => known.in_words(&fates).to_owned(),
+        Err(_) => verdict.to_owned(),
+    }
 }
 
 /// What an operator wants to know first of a run.

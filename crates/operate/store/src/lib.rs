@@ -41,6 +41,7 @@ mod record;
 mod retention;
 mod run_dir;
 mod size_limit;
+mod stand_in;
 mod status;
 mod store;
 mod subject;
@@ -52,7 +53,7 @@ pub use archive::{Contents, UnpackError};
 pub use atomic::{write as write_whole, write_json};
 pub use builds::{
     Build, BuildChange, BuildHistory, BuildTally, ChangeKind, FindingHistory, FindingKey,
-    FindingState, Tally, Tries, build_name,
+    FindingState, Retest, Tally, Tries, build_name,
 };
 pub use deletion::Deleted;
 pub use error::StoreError;
@@ -64,7 +65,7 @@ pub use index::{
 };
 pub use keeping::Kept;
 pub use layout::{MIGRATION_LOCK, VERSION_FILE, is_stored_file};
-pub use ledger::{LedgerSum, RunAnswer, RunLedger};
+pub use ledger::{LedgerSum, RunAnswer, RunLedger, verdict_in_words};
 pub use links::SharedRuns;
 pub use logs::{LogLine, LogQuery, Stream, read_logs};
 pub use migration::migrate_runs;
@@ -74,6 +75,7 @@ pub use record::{RecordedFinding, RunRecord};
 pub use retention::{Expired, Policy, Retention};
 pub use run_dir::{FileEntry, RunDir};
 pub use size_limit::{Excess, disk_usage};
+pub use stand_in::StandIn;
 pub use status::{StatusFile, WriterState};
 pub use store::{Run, Store};
 pub use subject::Subject;

@@ -2,6 +2,8 @@
 //!
 //! The records of deleted runs are in `<store>/.campaigns/gone/<name>.jsonl`.
 
+mod former;
+
 use crate::error::StoreError;
 use crate::ledger::RunLedger;
 use crate::owner_only::create_private;
@@ -12,7 +14,9 @@ use crate::subject::Subject;
 use crate::summary::{RunStatus, RunSummary, cluster_parts, subject_of};
 use chrono::DateTime;
 use perjury_report::catalogue::brokers::BROKER_CRASH;
+use perjury_report::promise::{Lack, Promise, PromiseResult};
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::PathBuf;
@@ -50,6 +54,12 @@ pub struct RunRecord {
     /// never gets the verdict *valid*, but its runs can be full tries.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_full_try: bool,
+    /// As [`RunSummary::promises`]. Only the records of release 0.6.0 lack the field.
+    #[serde(default)]
+    pub promises: BTreeMap<Promise, PromiseResult>,
+    /// As [`RunSummary::faults_witnessed`].
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub faults: BTreeSet<String>,
     /// Its violations, and the exceptions that its brokers logged.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<RecordedFinding>,
@@ -105,6 +115,8 @@ impl From<&RunSummary> for RunRecord {
             workload: run.workload.clone(),
             operations: run.operations.unwrap_or(0),
             is_full_try: is_full_try(run),
+            promises: run.promises.clone(),
+            faults: run.faults_witnessed.clone(),
             findings: findings.collect(),
             problem: None,
             copy_of: run.evidence.as_ref().and_then(|evidence| evidence.run.clone()),
@@ -174,6 +186,12 @@ impl RunRecord {
         self.findings.iter().any(|one| one.signature == signature)
     }
 
+    /// Whether it was checked by a release that did not count the occasions of promises.
+    pub(crate) fn lacks_occasions(&self) -> bool {
+        let mut results = self.promises.values();
+        results.any(|one| matches!(one, PromiseResult::NotTested { lack: Lack::NotCounted, .. }))
+    }
+
     /// What identifies it together with its copies.
     pub(crate) fn original(&self) -> &str {
         self.copy_of.as_deref().unwrap_or(&self.id)
@@ -201,7 +219,7 @@ impl Store {
         for text in self.deleted_lists().filter_map(|path| fs::read(path).ok()) {
             // Not read as text: the cut may be inside a character.
             let lines = text.split(|byte| *byte == b'\n');
-            records.extend(lines.filter_map(|line| serde_json::from_slice(line).ok()));
+            records.extend(lines.filter_map(former::read_record));
         }
         records
     }

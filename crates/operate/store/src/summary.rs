@@ -1,19 +1,22 @@
 //! The summary of each run in the list.
 
 use crate::id::RunId;
-use crate::ledger::{RunAnswer, RunLedger};
+use crate::ledger::{RunAnswer, RunLedger, verdict_in_words};
 use crate::provenance::Provenance;
 use crate::run_dir::RunDir;
+use crate::stand_in::StandIn;
 use crate::status::WriterState;
 use crate::subject::Subject;
 use crate::verification::RunEvidence;
 use chrono::{DateTime, SecondsFormat, Utc};
+use perjury_report::Report;
 use perjury_report::catalogue::sequences;
+use perjury_report::promise::{Lack, Promise, PromiseResult};
 use perjury_report::report::SCHEMA;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How complete a run directory is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -67,9 +70,55 @@ pub struct ReportView {
     pub anomalies: BTreeMap<String, AnomalyView>,
     /// The anomalies grouped by cause.
     pub findings: Vec<RunFinding>,
+    /// The result of each promise. A newer version may have other promises and results.
+    promises: BTreeMap<String, Value>,
+    availability: Option<AvailabilityView>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+struct AvailabilityView {
+    faults: Vec<FaultView>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+struct FaultView {
+    f: String,
+    witnessed: bool,
 }
 
 impl ReportView {
+    /// The results of the promises that the run had an occasion to break.
+    fn results(&self) -> BTreeMap<Promise, PromiseResult> {
+        let known = self.promises.iter().filter_map(|(name, result)| {
+            let promise: Promise = serde_json::from_value(name.as_str().into()).ok()?;
+            Some((promise, PromiseResult::deserialize(result).ok()?))
+        });
+        let is_idle = |result: &PromiseResult| {
+            matches!(
+                result,
+                PromiseResult::NotTested { lack: Lack::NotChecked | Lack::NoOccasion, .. }
+            )
+        };
+        known.filter(|(_, result)| !is_idle(result)).collect()
+    }
+
+    fn witnessed_faults(&self) -> BTreeSet<String> {
+        let faults = self.availability.iter().flat_map(|all| &all.faults);
+        faults.filter(|one| one.witnessed).map(|one| one.f.clone()).collect()
+    }
+
+    /// Takes what librdkafka did out of the results of the tested library. Only the whole report says who is at fault.
+    fn leave_out(&mut self, stand_in: &StandIn, whole: &Report) {
+        let findings = stand_in.findings(whole);
+        for finding in &mut self.findings {
+            finding.is_of_stand_in = findings.contains(&finding.signature.as_str());
+        }
+        let results = json!(stand_in.results_of_library(whole));
+        self.promises = serde_json::from_value(results).unwrap_or_default();
+    }
+
     /// Its findings, as a list shows them.
     fn findings(&self) -> Vec<RunFinding> {
         let mut findings = self.findings.clone();
@@ -128,6 +177,9 @@ pub struct RunFinding {
     pub count: u64,
     /// The cause in a sentence; if none is proved, what happened.
     pub why: String,
+    /// Whether it is of Perjury's own librdkafka, in a role that the tested library lacks. It then does not count against that library.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_stand_in: bool,
 }
 
 impl RunFinding {
@@ -152,7 +204,7 @@ impl RunFinding {
 
     /// Whether it is followed across runs.
     pub(crate) fn is_tracked(&self) -> bool {
-        self.is_violation() || self.is_exception()
+        (self.is_violation() && !self.is_of_stand_in) || self.is_exception()
     }
 }
 
@@ -169,6 +221,14 @@ pub struct RunSummary {
     pub status: RunStatus,
     /// `valid`, `invalid` or `unknown`; absent without a report.
     pub verdict: Option<String>,
+    /// The same for a reader, such as `valid, with loss`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdict_in_words: Option<String>,
+    /// The result of each promise, without those that nothing in the run could have broken. In a run of a client library, these are
+    /// that library's.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, PromiseResult>")]
+    pub promises: BTreeMap<Promise, PromiseResult>,
     /// Reason codes of an unknown verdict.
     pub reasons: Vec<String>,
     /// How many operations were invoked; absent without a report.
@@ -194,6 +254,10 @@ pub struct RunSummary {
     pub client: Option<String>,
     /// The faults that were asked for.
     pub nemesis: Vec<String>,
+    /// The kinds of faults that were seen to take effect.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(with = "Vec<String>")]
+    pub faults_witnessed: BTreeSet<String>,
     /// The seed.
     pub seed: Option<u64>,
     /// The cluster driver and its version, such as `testbed 0.1.0`.
@@ -232,6 +296,13 @@ impl RunSummary {
     #[must_use]
     pub fn is_without_violation(&self) -> bool {
         self.violations == 0 && matches!(self.verdict.as_deref(), Some("valid" | "unknown"))
+    }
+
+    /// Whether it has violations, and all of them are [of librdkafka](RunFinding::is_of_stand_in) and not of the tested library.
+    #[must_use]
+    pub fn only_stand_in_failed(&self) -> bool {
+        let mut violations = self.findings.iter().filter(|one| one.is_violation()).peekable();
+        violations.peek().is_some() && violations.all(|one| one.is_of_stand_in)
     }
 
     /// The tone of its answer, if it has one.
@@ -291,6 +362,12 @@ impl Look {
         match run.header() {
             Ok(header) => look.header = header,
             Err(e) => look.note(format!("{e}. Check the permissions of the file.")),
+        }
+        if let Some(stand_in) = look.header.as_ref().and_then(StandIn::of)
+            && let Some(view) = &mut look.report
+            && let Ok(Some(whole)) = run.report::<Report>()
+        {
+            view.leave_out(&stand_in, &whole);
         }
         if !has_history {
             look.planned = run.plan().ok().flatten().map(header_of_plan);
@@ -369,6 +446,9 @@ impl Look {
             time: id.time().to_owned(),
             status: self.status(),
             verdict: has_report.then(|| report.verdict.clone()),
+            verdict_in_words: has_report.then(|| verdict_in_words(&report.verdict, report.ledger)),
+            promises: report.results(),
+            faults_witnessed: report.witnessed_faults(),
             operations: has_report.then_some(report.operations),
             violations,
             anomalies: counts(false),

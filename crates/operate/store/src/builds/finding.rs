@@ -1,7 +1,7 @@
 //! Follows one finding from build to build.
 
 use super::odds::{Tally, Tries};
-use super::{Batch, BuildChange, ChangeKind, build_name};
+use super::{Batch, BuildChange, ChangeKind, Retest, build_name};
 use crate::provenance::Purpose;
 use crate::record::{RecordedFinding, RunRecord};
 use perjury_report::words::{capital, counted};
@@ -81,7 +81,7 @@ struct Episode {
 /// Tells which runs could have shown a finding.
 struct Evidence<'r> {
     signature: &'r str,
-    anomalies: BTreeSet<&'r str>,
+    retest: Retest<'r>,
     /// The names of the ordinary runs that have shown it. Runs with other settings may not reach the bug.
     names: BTreeSet<&'r str>,
     examples: BTreeSet<&'r str>,
@@ -90,11 +90,9 @@ struct Evidence<'r> {
 impl<'r> Evidence<'r> {
     fn of(signature: &'r str, batches: &[Batch<'r>]) -> Evidence<'r> {
         let showing = || batches.iter().flatten().copied().filter(|run| run.shows(signature));
-        let found =
-            showing().flat_map(|run| &run.findings).filter(|one| one.signature == signature);
         Evidence {
             signature,
-            anomalies: found.map(|one| one.anomaly.as_str()).collect(),
+            retest: Retest::of(signature, showing()),
             names: showing()
                 .filter(|run| run.provenance.purpose.is_test())
                 .map(RunRecord::name)
@@ -105,9 +103,7 @@ impl<'r> Evidence<'r> {
 
     fn tries_in(&self, run: &RunRecord) -> Tries {
         let shown = run.shows(self.signature);
-        // The same damage with another signature may be the same bug, whose cause was not proved this time.
-        let has_passed = run.is_full_try
-            && run.findings.iter().all(|one| !self.anomalies.contains(one.anomaly.as_str()));
+        let has_passed = self.retest.is_passed_by(run);
         let tally = Tally { shown: shown.into(), of: (shown || has_passed).into() };
         let repeats_example =
             || run.provenance.replay_of.as_deref().is_some_and(|id| self.examples.contains(id));

@@ -3,9 +3,11 @@
 
 mod finding;
 mod odds;
+mod retest;
 
 pub use finding::{BuildTally, FindingHistory, FindingState};
 pub use odds::{Tally, Tries};
+pub use retest::Retest;
 
 use crate::record::RunRecord;
 use crate::summary::rfc3339;

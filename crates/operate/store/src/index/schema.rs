@@ -5,7 +5,7 @@ use rusqlite::Connection;
 use std::time::Duration;
 
 /// The version of the tables, which `user_version` of the file says.
-const VERSION: i64 = 7;
+const VERSION: i64 = 8;
 const TABLES: &str = "
     CREATE TABLE names (name TEXT PRIMARY KEY, mtime_ns INTEGER NOT NULL) STRICT;
     CREATE TABLE runs (

@@ -1,16 +1,34 @@
 //! The history of findings across builds.
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
+use perjury_report::promise::{Breach, Lack, Promise, PromiseResult};
 use perjury_store::{
     BuildHistory, ChangeKind, FindingHistory, FindingState, Provenance, Purpose, RecordedFinding,
     RunRecord,
 };
 use std::sync::Arc;
 
+/// The result of durability in a run of this kind.
+fn durability(kind: char, findings: &[RecordedFinding]) -> PromiseResult {
+    let breach = |one: &RecordedFinding| Breach {
+        finding: one.signature.clone(),
+        anomaly: one.anomaly.clone(),
+        cases: 1,
+    };
+    match kind {
+        _ if !findings.is_empty() => {
+            PromiseResult::Broken { by: findings.iter().map(breach).collect() }
+        }
+        'e' => PromiseResult::not_tested(Lack::NotCounted, "An earlier release checked it."),
+        _ => PromiseResult::held(Promise::Durability, (!"?!u".contains(kind)).into()),
+    }
+}
+
 /// One campaign for each entry, such as `2 xx.`: its build, and a character for each run.
 ///
 /// `x` shows the bug, `.` passes, `?` is inconclusive, `!` cannot start, `o` has the same damage with another signature, and `n` passes under
-/// another name. `R` and `r` are replays of the first example that show it and pass, and `S` is a shrinking trial that shows it.
+/// another name. `R` and `r` are replays of the first example that show it and pass, and `S` is a shrinking trial that shows it. `u` is valid
+/// without having tested durability, `q` is valid without a fault, and `e` has passed under an earlier release.
 fn history(campaigns: &[&str]) -> BuildHistory {
     let (mut records, mut example) = (Vec::new(), None);
     for (number, campaign) in campaigns.iter().enumerate() {
@@ -45,6 +63,8 @@ fn history(campaigns: &[&str]) -> BuildHistory {
                 operations: (kind != '!').into(),
                 problem: (kind == '!').then(|| "the program is missing".into()),
                 is_full_try: verdict != "unknown",
+                promises: [(Promise::Durability, durability(kind, &findings))].into(),
+                faults: (kind != 'q').then(|| "kill".to_owned()).into_iter().collect(),
                 findings,
                 provenance: Provenance {
                     build: Some(build.into()),
@@ -95,10 +115,13 @@ fn a_bug_begins_stays_is_fixed_and_comes_back() {
 
 #[test]
 fn only_tries_that_could_have_shown_a_bug_count_towards_its_fix() {
-    for later in ["2 .", "2 ????????", "2 nnnnnnnn", "2 oooooooo", "1 ........"] {
+    for later in
+        ["2 .", "2 ????????", "2 nnnnnnnn", "2 oooooooo", "2 uuuuuuuu", "2 qqqqqqqq", "1 ........"]
+    {
         assert_ne!(finding(&["1 xxx", later]).state, FindingState::Gone, "{later}");
     }
     assert_eq!(finding(&["1 xxx", "2 rrr"]).state, FindingState::Gone);
+    assert_eq!(finding(&["1 xxx", "2 eee"]).state, FindingState::Gone);
     assert_eq!(finding(&["1 xxx", "2 ......x"]).state, FindingState::Present);
 }
 
@@ -146,4 +169,23 @@ fn an_invalid_run_that_was_cut_short_or_lost_a_broker_is_no_full_try() {
     };
     assert!(is_full_try("duplicate", false));
     assert!(!is_full_try("duplicate", true) && !is_full_try("broker-crash", false));
+}
+
+#[test]
+fn a_summary_has_the_results_that_it_knows_and_says_valid_with_loss() {
+    let root = tempfile::tempdir().unwrap();
+    let store = perjury_store::Store::open(root.path()).unwrap();
+    let dir = store.create_run("a", chrono::Utc::now()).unwrap();
+    let [kept, idle] = [7, 0].map(|count| PromiseResult::held(Promise::Order, count));
+    let faults =
+        serde_json::json!([{"f": "kill", "witnessed": true}, {"f": "pause", "witnessed": false}]);
+    let report = serde_json::json!({
+        "schema": "perjury.report/1", "verdict": "valid", "claims": [], "ledger": {"lost": 81}, "availability": {"faults": faults},
+        "promises": {"order": kept, "fencing": idle, "of-a-later-release": kept},
+    });
+    dir.write_report(&report).unwrap();
+    let summary = store.load(dir.id()).unwrap().summary;
+    assert_eq!(summary.verdict_in_words.as_deref(), Some("valid, with loss"));
+    assert_eq!(Vec::from_iter(summary.promises), [(Promise::Order, kept)]);
+    assert_eq!(Vec::from_iter(summary.faults_witnessed), ["kill"]);
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 /// The fields whose text is a choice among Perjury's own, a name, an address or a path. The last three get pseudonyms if they are the user's.
 const PUBLIC: &str = "\
     name scenario workload shape key_dist nemesis targets schedule fault_settings check_options sources client_library \
-    watch.topic watch.topic_id topic.topic topic.like topic.inherited \
+    left_to_librdkafka watch.topic watch.topic_id topic.topic topic.like topic.inherited \
     cluster.driver cluster.binary cluster.version cluster.upgrade_to cluster.bugs cluster.profile cluster.bootstrap cluster.layout \
     cluster.compose cluster.containers cluster.topic_prefix cluster.described_as \
     client.acks client.isolation_level client.skipped client.library.java client.library.package client.library.file \

@@ -3,6 +3,7 @@
 use crate::client::Setup;
 use crate::plan::{WorkerPlan, Workload};
 use perjury_history::IsolationLevel;
+use perjury_report::promise::Promise;
 use serde::{Deserialize, Serialize};
 
 /// The features that a driver has only if it lists them under `supports`. It has all others unless it lists them under `lacks`.
@@ -71,6 +72,30 @@ impl Offer {
             lists_offsets: reads && self.has("offset-queries"),
             fetches_commits: is_plain || self.has("transactions"),
         }
+    }
+
+    /// The promises for which librdkafka does the client's part in a run of this [fitted](Offer::fit) plan.
+    #[must_use]
+    pub fn left_to_librdkafka(&self, plan: &WorkerPlan) -> Vec<Promise> {
+        let (level, transacts) = (plan.client.isolation_level, plan.has_transactions());
+        let writes = (self.has("idempotence") || !plan.client.idempotence)
+            && (!transacts || self.transacts_in(plan.workload));
+        let way = if plan.workload == Workload::Group { "groups" } else { "assign" };
+        let reads = self.reads_at(level) && self.has(way);
+        let is_left = |promise: &Promise| match promise {
+            Promise::Durability
+            | Promise::NoDuplicates
+            | Promise::AtomicTransactions
+            | Promise::ExactlyOnce
+            | Promise::Fencing => !writes,
+            Promise::CommittedOffsets if transacts => !writes,
+            Promise::CommittedOffsets | Promise::GroupOwnership => !self.joins_groups(level),
+            Promise::Isolation => !reads,
+            Promise::Offsets => !(self.reads_at(level) && self.has("offset-queries")),
+            Promise::StableBrokers | Promise::ValidResponses | Promise::ShareDelivery => false,
+            _ => !writes && !reads,
+        };
+        Promise::ALL.into_iter().filter(is_left).collect()
     }
 
     /// Takes from a plan what the library does not promise, and says what a user should know of its part in the run. If idempotence
