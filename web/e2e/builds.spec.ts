@@ -132,7 +132,8 @@ test("five builds are told in the terminal, in five messages and on the page, an
     .getByTestId("build-grid")
     .getByRole("row", { name: /No duplicates/ })
     .getByRole("cell");
-  await expect(cells).toHaveText([/0 of \d/, /[1-3] of \d/, /[1-3] of \d/, /did not start/, /0 of \d/]);
+  const [kept, broken] = [/kept [\d,]+ occasions?/, /broken in [1-3] of \d/];
+  await expect(cells).toHaveText([kept, broken, broken, /did not start/, kept]);
   await expectAccessible(page);
   await shoot(page, "builds");
   await picture(page, "builds");

@@ -204,7 +204,8 @@ const ALLOWED: Report = {
 
 test("loss that the configuration allows comes first, in amber, with its ledger", async ({ page }) => {
   const errors = complaints(page);
-  await open(page, "complete", [], { report: ALLOWED, nodes: ["3"] });
+  const summary = { ...detail("complete").summary, verdict: "valid", verdict_in_words: "valid, with loss" };
+  await open(page, "complete", [], { summary, report: ALLOWED, nodes: ["3"] });
   await expect(page.getByTestId("verdict")).toContainText("3,512 records lost, which acks=1 allows.");
   await expect(page.getByTestId("verdict").locator(".verdict-warning")).toHaveText("Valid, with loss");
   await expect(page.getByTestId("answer")).toContainText(/With acks=all.*unavailable for 2.4 s/);

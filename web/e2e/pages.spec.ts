@@ -147,7 +147,7 @@ test("a plan is checked while it is typed, and becomes a campaign that is watche
   await expect(page.getByTestId("campaign-cell")).toHaveText([
     /acknowledged/,
     "running",
-    /valid\s*3,512 lost/,
+    /valid, with loss\s*3,512 lost/,
     "queued",
   ]);
   await expect(page.getByTestId("campaign-cell").nth(2)).toHaveClass(/verdict-warning/);
@@ -442,6 +442,7 @@ test("an audit shows its verdict, what is broken first, and the published bug", 
     id: LISTED.id,
     cluster: "kafka",
     verdict: "invalid",
+    verdict_in_words: "invalid",
     rows,
     findings: [breach],
     effort,

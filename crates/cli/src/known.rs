@@ -81,14 +81,14 @@ impl Known {
         self.judged(report.verdict, subject, &signatures, &report.reasons)
     }
 
-    /// The verdict of a stored run, ignoring known findings.
+    /// The verdict of a stored run, ignoring known findings, and those of librdkafka in place of the tested library.
     pub(crate) fn verdict(&self, run: &RunSummary) -> Option<Verdict> {
         let verdict = match run.verdict.as_deref()? {
             "valid" => Verdict::Valid,
-            "invalid" => Verdict::Invalid,
+            "invalid" if !run.only_stand_in_failed() => Verdict::Invalid,
             _ => Verdict::Unknown,
         };
-        let broken = run.findings.iter().filter(|finding| finding.is_violation());
+        let broken = run.findings.iter().filter(|one| one.is_violation() && !one.is_of_stand_in);
         let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
         Some(self.judged(verdict, &run.subject(), &signatures, &run.reasons))
     }

@@ -29,7 +29,7 @@ fn colour(standing: Standing) -> Style {
 
 /// The verdict and what was tested. `number` tells the scorecard from others beside it.
 fn headline(card: &Scorecard, number: &str) -> String {
-    let (style, verdict) = (style::of(card.tone).bold(), card.verdict.as_str().to_uppercase());
+    let (style, verdict) = (style::of(card.tone).bold(), card.verdict_in_words.to_uppercase());
     let cluster = with_product_name(&card.cluster);
     let lines = wrapped(&format!("{number}{verdict} · {cluster} · {}", card.settings), COLUMNS);
     format!("{style}{}{style:#}", lines.join("\n"))
@@ -82,8 +82,10 @@ pub(crate) fn text(cards: &[Scorecard], store: &Path) -> String {
         // With the aimed faults it would not fit on the line; the total has them.
         let effort =
             (row.standing == Standing::Kept).then(|| Effort { aimed: 0, ..row.effort }.to_string());
+        let occasions = row.occasions.as_ref().map(|occasions| format!("{occasions}."));
         let told = effort
             .iter()
+            .chain(&occasions)
             .chain(&row.remark)
             .flat_map(|text| wrapped(text, COLUMNS - NAME - STANDING));
         let told = told.collect::<Vec<_>>().join(&format!("\n{:1$}", "", NAME + STANDING));

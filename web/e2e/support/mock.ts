@@ -80,6 +80,7 @@ export const LEDGER: RunLedger = {
 
 /** A valid run on a cluster of the user's own, which lost records as its configuration allows. */
 export const LOSSY = run("acks-1", "20261123T100431.207Z", "valid", {
+  verdict_in_words: "valid, with loss",
   answer: { tone: "warning", records: "3,512 records lost, which acks=1 allows." },
   ledger: LEDGER,
   observations: { "int-send-skip": 300 },
@@ -108,6 +109,7 @@ export const TREND: Trend = {
     id: `nightly/202611${String(10 + i)}T120431.207Z`,
     started: `2026-11-${10 + i}T12:04:31.207Z`,
     verdict: i % 4 === 3 ? "invalid" : i % 7 === 5 ? "unknown" : "valid",
+    ...(i === 0 && { verdict_in_words: "valid, with loss" }),
     gone: false,
     ledger: i === 0 ? LEDGER : null,
   })),
@@ -230,14 +232,21 @@ const OVERVIEW: CampaignOverview = {
         { run: 0, finding: "acknowledged-before-replication", ledger: null },
         { run: 2, finding: null, ledger: null },
       ],
-      change: { before: judged(0), worse: 1, better: 0, new: ["acknowledged-before-replication"], gone: [] },
+      change: {
+        before: judged(0),
+        worse: 1,
+        better: 0,
+        new: ["acknowledged-before-replication"],
+        gone: [],
+        not_tested: [],
+      },
     },
     {
       name: "testbed queue · acks-all",
       estimate: judged(0),
       ledger: sum,
       cells: [
-        { run: 1, finding: null, ledger: LEDGER },
+        { run: 1, verdict_in_words: "valid, with loss", finding: null, ledger: LEDGER },
         { run: 3, finding: null, ledger: null },
       ],
       change: null,

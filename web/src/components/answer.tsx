@@ -2,7 +2,7 @@
 
 import type { Report } from "../api/types";
 import { capital } from "../lib/format";
-import { lookOf } from "../lib/ledger";
+import { kindOf } from "../lib/ledger";
 import { leadOf, reasonOf, testimonyOf } from "../lib/report";
 import { AtFault } from "./at-fault";
 import { Line, Prose, Shape } from "./basics";
@@ -36,14 +36,13 @@ function reportTo(report: Report): string | undefined {
   return `Report the bug to the ${party}’s authors, with the evidence of this run.`;
 }
 
-export function Answer({ report }: { report: Report }) {
-  const { kind, word } = lookOf(report.verdict, report.ledger);
+export function Answer({ report, verdict }: { report: Report; verdict: string }) {
   const [first = "", ...rest] = leadOf(report);
   const { availability, remedy, tone } = report.answer ?? {};
   const reason = reasonOf(report).find((text) => rest.includes(text));
   return (
     <>
-      <Headline kind={kind} word={capital(word)} text={first} />
+      <Headline kind={kindOf(verdict)} word={capital(verdict)} text={first} />
       <dl class={`answer lines tone-${tone}`} data-testid="answer">
         <Line label={report.verdict === "invalid" ? "Violation" : "Undecided"}>{reason}</Line>
         <AtFault report={report} finding={report.findings?.[0]} />

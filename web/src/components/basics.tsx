@@ -3,10 +3,10 @@
 import type { AnchorHTMLAttributes, ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { alone, type ApiError } from "../api/client";
-import type { Judgement, RunLedger, RunStatus } from "../api/types";
+import type { Judgement, RunStatus } from "../api/types";
 import { copyText } from "../lib/clipboard";
 import { ago, integer, sentence, stamp } from "../lib/format";
-import { lookOf } from "../lib/ledger";
+import { kindOf } from "../lib/ledger";
 import { useWidth } from "../lib/use-width";
 import { fold, go, now, open, place, printing, unfolded } from "../lib/state";
 import { outcomeWord } from "../lib/words";
@@ -41,16 +41,15 @@ export function Shape({ kind, size = 14 }: { kind: string; size?: number }) {
 }
 
 interface VerdictProps {
+  /** In words, where the server has them. */
   verdict: string | null;
   status?: RunStatus;
-  ledger?: RunLedger | null | undefined;
 }
 
 /** Shape, word and colour of a verdict; the status instead where there is none yet. */
-export function VerdictBadge({ verdict, status, ledger }: VerdictProps) {
-  const look = verdict === null ? null : lookOf(verdict, ledger);
-  const kind = look?.kind ?? (status === "running" ? "running" : "none");
-  const word = look?.word ?? (status === undefined || status === "complete" ? "no verdict" : status);
+export function VerdictBadge({ verdict, status }: VerdictProps) {
+  const kind = kindOf(verdict ?? (status === "running" ? "running" : "none"));
+  const word = verdict ?? (status === undefined || status === "complete" ? "no verdict" : status);
   return (
     <span class={`verdict verdict-${kind}`}>
       <Shape kind={kind} />

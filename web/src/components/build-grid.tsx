@@ -2,7 +2,8 @@
 
 import { useState } from "preact/hooks";
 import type { BuildGrid, GridBuild, GridCell } from "../api/types";
-import { capital, plural } from "../lib/format";
+import { capital, integer, plural } from "../lib/format";
+import { damageOf } from "../lib/ledger";
 import { driverName } from "../lib/words";
 import { Link, Scroll, Shape } from "./basics";
 
@@ -52,7 +53,7 @@ function Grid({ grid: { cluster, builds, rows } }: { grid: BuildGrid }) {
       <table class="build-grid" data-testid="build-grid">
         <thead>
           <tr>
-            <th scope="col">Runs that broke the promise</th>
+            <th scope="col">Promise</th>
             {builds.map((build) => (
               <th scope="col" key={build.label}>
                 <Link href={runsOf(build)}>{buildName(build.label)}</Link>
@@ -86,17 +87,32 @@ function Grid({ grid: { cluster, builds, rows } }: { grid: BuildGrid }) {
   );
 }
 
+const KINDS = { kept: "valid", broken: "invalid", "not-promised": "warning", "not-tested": "unknown" };
+
+/** The sum of the runs' results, and below it the count that it rests on. */
 function Cell({ cell, href }: { cell: GridCell | undefined; href: string }) {
-  if (cell === undefined || (cell.runs === 0 && !cell.is_broken)) return <span class="quiet">not tried</span>;
-  const kind = cell.is_broken ? "invalid" : "valid";
-  const isReplayOnly = cell.is_broken && cell.broken === 0;
+  if (cell === undefined) return null;
+  const { sum, grounds } = cell;
+  const word = sum.result.replace("-", " ");
+  if (sum.result === "not-tested")
+    return (
+      <span class="quiet" title={grounds}>
+        {word}
+      </span>
+    );
+  const kind = KINDS[sum.result];
   return (
-    <Link
-      class={`verdict verdict-${kind}`}
-      href={href}
-      title={`${cell.broken} of ${plural(cell.runs, "run")} broke it`}
-    >
-      <Shape kind={kind} size={12} /> {isReplayOnly ? "a replay" : `${cell.broken} of ${cell.runs}`}
-    </Link>
+    <>
+      <Link class={`verdict verdict-${kind}`} href={href} title={grounds}>
+        <Shape kind={kind} size={12} /> {word}
+      </Link>{" "}
+      <span class="run-line quiet">{countOf(cell)}</span>
+    </>
   );
+}
+
+function countOf({ sum, runs, broken }: GridCell): string {
+  if (sum.result === "kept") return plural(sum.occasions.count, "occasion");
+  if (sum.result === "not-promised") return damageOf(sum.allowed).join(", ");
+  return broken === 0 ? "in a replay" : `in ${integer(broken)} of ${plural(runs, "run")}`;
 }

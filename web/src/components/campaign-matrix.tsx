@@ -5,7 +5,7 @@ import { runPath } from "../api/client";
 import type { CampaignCell, CampaignColumn, CampaignDetail, CampaignRun, CampaignSetting } from "../api/types";
 import { columnName, settingNames } from "../lib/campaign";
 import { integer, plural } from "../lib/format";
-import { damageOf, lookOf } from "../lib/ledger";
+import { damageOf, kindOf } from "../lib/ledger";
 import { Link, Scroll, Shape, When } from "./basics";
 import { Interval, share } from "./trend";
 
@@ -91,17 +91,18 @@ function Estimated({ setting }: { setting: CampaignSetting }) {
   );
 }
 
-function Changed({ setting: { change } }: { setting: CampaignSetting }) {
+function Changed({ setting: { change, estimate } }: { setting: CampaignSetting }) {
   if (change === null) return <span class="quiet">not checked there</span>;
   const { worse, better, before } = change;
-  const same = worse + better + change.new.length + change.gone.length === 0;
+  const same = worse + better + change.new.length + change.gone.length + change.not_tested.length === 0;
   return (
     <>
       {worse > 0 && <span class="run-line lost-line">▲ {plural(worse, "run")} worse</span>}
       {better > 0 && <span class="run-line found-line">▼ {plural(better, "run")} better</span>}
       {change.new.length > 0 && <span class="run-line">new: {change.new.join(", ")}</span>}
       {change.gone.length > 0 && <span class="run-line">not found again: {change.gone.join(", ")}</span>}
-      {same && <span class="run-line">as before</span>}
+      {change.not_tested.length > 0 && <span class="run-line">not tested: {change.not_tested.join(", ")}</span>}
+      {same && <span class="run-line">{estimate.judged > 0 ? "as before" : "nothing to compare"}</span>}
       <span class="run-line quiet">
         before: {integer(before.violations)} of {integer(before.judged)}
       </span>
@@ -119,15 +120,16 @@ function MatrixCell({ column, cell, runs }: CellProps) {
   const run = cell === null ? undefined : runs[cell.run];
   if (cell === null || run === undefined) return <td class="matrix-cell quiet">–</td>;
   const over = run.state === "done" || run.state === "interrupted";
-  const kind = over ? lookOf(run.verdict ?? "none", cell.ledger).kind : run.state === "running" ? "running" : "none";
-  const word = over ? (cell.finding ?? run.verdict ?? "no verdict") : run.state;
+  const verdict = cell.verdict_in_words ?? run.verdict;
+  const kind = over ? kindOf(verdict ?? "none") : run.state === "running" ? "running" : "none";
+  const word = over ? (cell.finding ?? verdict ?? "no verdict") : run.state;
   const content = (
     <>
       {(over || run.state === "running") && <Shape kind={kind} size={13} />}
       <span class="matrix-word">{word}</span>
     </>
   );
-  const told = `${run.verdict ?? run.state}${cell.finding === null ? "" : `: ${cell.finding}`}`;
+  const told = `${verdict ?? run.state}${cell.finding === null ? "" : `: ${cell.finding}`}`;
   return (
     <td class={`matrix-cell verdict-${kind}`} data-column={columnName(column)} data-testid="campaign-cell">
       {run.run === null ? (

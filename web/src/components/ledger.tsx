@@ -4,7 +4,7 @@ import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 import type { Ledger as Records, PartitionLedger, Report } from "../api/types";
 import { integer, percent, plural } from "../lib/format";
-import { harmOf, offsetsText } from "../lib/ledger";
+import { isHarmed, offsetsText } from "../lib/ledger";
 import { open, printing, reveal } from "../lib/state";
 import { Scroll } from "./basics";
 import { Figure } from "./figures";
@@ -89,7 +89,7 @@ export function Ledger({ ledger, verdict, model }: Props) {
         )}
       </dl>
       {ledger.partitions.length > 0 && (
-        <details open={harmOf(ledger) !== null || printing.value}>
+        <details open={isHarmed(ledger) || printing.value}>
           <summary>By topic-partition, with offsets</summary>
           <Partitions ledger={ledger} terms={terms} />
         </details>

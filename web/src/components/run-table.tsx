@@ -3,7 +3,7 @@
 import { runPath } from "../api/client";
 import type { RunGroup, RunList, RunSummary } from "../api/types";
 import { integer, plural } from "../lib/format";
-import { damageOf, lookOf } from "../lib/ledger";
+import { damageOf, kindOf } from "../lib/ledger";
 import { PAGE } from "../lib/list-query";
 import { headlineParts, leadOf, reasonOf } from "../lib/report";
 import { go } from "../lib/state";
@@ -91,14 +91,14 @@ function Row({
     if (!(e.target as Element).closest("a, input, label") && getSelection()?.toString() === "") go(href);
   };
   return (
-    <tr class={`run run-${lookOf(run.verdict ?? "none", run.ledger).kind}`} onClick={follow}>
+    <tr class={`run run-${kindOf(run.verdict_in_words ?? run.verdict ?? "none")}`} onClick={follow}>
       {toggle && (
         <td class="run-pick">
           <input type="checkbox" checked={picked} onChange={() => toggle(run.id)} aria-label={`Compare ${run.id}`} />
         </td>
       )}
       <td class="run-verdict">
-        <VerdictBadge verdict={run.verdict} status={run.status} ledger={run.ledger} />
+        <VerdictBadge verdict={run.verdict_in_words ?? run.verdict} status={run.status} />
         {run.verdict !== null && run.status !== "complete" && <span class="status-note">{run.status}</span>}
       </td>
       <td class="run-what">
@@ -200,7 +200,7 @@ function Group({ group: g, choose }: { group: RunGroup; choose: (name: string) =
       </td>
       <td class="nowrap">
         <Link href={`/runs/${runPath(latest.id)}`}>
-          <VerdictBadge verdict={latest.verdict} status={latest.status} ledger={latest.ledger} />
+          <VerdictBadge verdict={latest.verdict_in_words ?? latest.verdict} status={latest.status} />
         </Link>{" "}
         <When at={latest.started} />
       </td>

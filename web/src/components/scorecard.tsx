@@ -41,9 +41,10 @@ function tried({ runs, faults, aimed, records }: Effort): string {
 
 /** Why a promise stands as it does. Without a server there is nothing to link to. */
 function Why({ row, linked }: { row: ScorecardRow; linked: boolean }) {
-  const { breach, remark, effort } = row;
+  const { breach, remark, effort, occasions } = row;
   return (
     <>
+      {occasions && `${integer(occasions.count)} ${occasions.what}. `}
       {breach && linked ? <Link href={`/runs/${runPath(breach.run)}`}>{remark}</Link> : remark}
       {effort.runs > 0 && !breach && <span class="quiet"> {tried(effort)}</span>}
     </>
@@ -73,7 +74,9 @@ function Findings({ cards, linked }: Props) {
             const found = card.findings.find((one) => nameOf(one) === name);
             const [kind, word] = !found
               ? ["none", "not seen"]
-              : ["invalid", found.published ? "known upstream" : "new"];
+              : found.is_of_stand_in
+                ? ["none", "librdkafka’s"]
+                : ["invalid", found.published ? "known upstream" : "new"];
             const address = adviceOf(found?.published ?? "").upstream?.address;
             const harm = found && capital(found.harm ?? found.title);
             return (
@@ -161,6 +164,9 @@ export function Grounds({ card, linked = false }: { card: Scorecard; linked?: bo
         <div key={nameOf(breach)} class="answer tone-bad">
           <strong>{capital(breach.harm ?? breach.title)}</strong>
           <dl class="lines">
+            <Line label="Client">
+              {breach.is_of_stand_in ? "Perjury’s librdkafka, in a role that the library lacks." : null}
+            </Line>
             <Line label="Cause">{breach.cause}</Line>
             <Line label="Example">{breach.example}</Line>
             <Line label="At fault">

@@ -4,7 +4,7 @@
 import { runPath, service } from "../api/client";
 import type { Estimate, Trend } from "../api/types";
 import { integer, plural } from "../lib/format";
-import { damageOf, lookOf, sumText } from "../lib/ledger";
+import { damageOf, kindOf, sumText } from "../lib/ledger";
 import { useFetch } from "../lib/use-fetch";
 import { Link, Problem, Scroll, Shape, When } from "./basics";
 import { buildName } from "./build-grid";
@@ -42,7 +42,7 @@ export function Interval({ of, width = 160 }: { of: Estimate; width?: number }) 
 }
 
 function Mark({ point: p }: { point: Trend["points"][number] }) {
-  const { kind } = lookOf(p.verdict ?? "none", p.ledger);
+  const kind = kindOf(p.verdict_in_words ?? p.verdict ?? "none");
   const told = `${p.id}: ${[p.verdict ?? "no verdict", ...damageOf(p.ledger), ...(p.gone ? ["deleted"] : [])].join(", ")}`;
   const look = { class: `mark verdict-${kind}${p.gone ? " gone" : ""}`, title: told };
   const shape = <Shape kind={kind} size={13} />;

@@ -4,7 +4,7 @@ import type { Report, RunSummary } from "../api/types";
 import { isOfApplication } from "../lib/application";
 import { settlement } from "../lib/claims";
 import { factsOf } from "../lib/facts";
-import { lookOf } from "../lib/ledger";
+import { kindOf } from "../lib/ledger";
 import { currentCase, testimonyOf } from "../lib/report";
 import { buildOf, clusterOf } from "../lib/words";
 import { Answer, Headline } from "./answer";
@@ -27,11 +27,12 @@ export function Verdict({ drawn }: { drawn: boolean }) {
   const { detail, report } = useRun();
   const { summary } = detail;
   const running = summary.status === "running";
-  const kind = report ? lookOf(report.verdict, report.ledger).kind : running ? "running" : "none";
+  const verdict = report ? (summary.verdict_in_words ?? report.verdict) : running ? "running" : "none";
+  const kind = kindOf(verdict);
   return (
     <header class={`hero hero-${kind}`}>
       {report ? (
-        <Answer report={report} />
+        <Answer report={report} verdict={verdict} />
       ) : (
         <Headline kind={kind} word={running ? "Running" : "No verdict"} text={missing(summary)} />
       )}

@@ -1,16 +1,16 @@
 // A campaign's progress.
 
-import type { CampaignColumn, CampaignDetail, CampaignOverview, CampaignSummary, RunLedger } from "../api/types";
-import { lookOf } from "./ledger";
+import type { CampaignColumn, CampaignDetail, CampaignOverview, CampaignSummary } from "../api/types";
+import { kindOf } from "./ledger";
 
 const PARTS = ["invalid", "unknown", "warning", "valid", "running", "interrupted", "cancelled", "queued"] as const;
 type Part = (typeof PARTS)[number];
 
-/** The ledgers of a campaign's runs, by their position. */
-export const ledgersOf = (overview: CampaignOverview | undefined): Map<number, RunLedger | null> =>
-  new Map(
-    overview?.settings.flatMap((s) => s.cells.flatMap((cell) => (cell ? [[cell.run, cell.ledger] as const] : []))),
-  );
+/** The verdicts of a campaign's runs in words, by their position. */
+export function verdictsOf(overview: CampaignOverview | undefined): Map<number, string | null | undefined> {
+  const cells = overview?.settings.flatMap((setting) => setting.cells) ?? [];
+  return new Map(cells.flatMap((cell) => (cell ? [[cell.run, cell.verdict_in_words] as const] : [])));
+}
 
 /** Counts of runs: finished ones by verdict, the others by state. */
 export function parts(
@@ -19,10 +19,10 @@ export function parts(
   const counts = new Map<Part, number>();
   const add = (part: Part, n = 1) => counts.set(part, (counts.get(part) ?? 0) + n);
   if ("runs" in campaign) {
-    const ledgers = ledgersOf(campaign.overview);
+    const verdicts = verdictsOf(campaign.overview);
     for (const run of campaign.runs) {
       if (run.state !== "done") add(run.state);
-      else if (lookOf(run.verdict ?? "", ledgers.get(run.index)).kind === "warning") add("warning");
+      else if (kindOf(verdicts.get(run.index) ?? "") === "warning") add("warning");
       else add(run.verdict === "valid" || run.verdict === "invalid" ? run.verdict : "unknown");
     }
   } else {

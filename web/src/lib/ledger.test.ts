@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { Anomaly, Report } from "../api/types";
 import { percent } from "./format";
-import { lookOf, offsetsText } from "./ledger";
+import { kindOf, offsetsText } from "./ledger";
 import { leadOf, observations, placesText, steps, toldOnce } from "./report";
 import { spotsOf } from "./spots";
 
@@ -17,13 +17,8 @@ const anomaly = (more: Partial<Anomaly> = {}): Anomaly => ({
 });
 
 it("makes a warning of a valid run with loss or duplicates, and of no other", () => {
-  expect(lookOf("valid", { lost: 1, duplicated: 2 })).toEqual({
-    kind: "warning",
-    word: "valid, with loss and duplicates",
-  });
-  expect(lookOf("valid", { lost: 0, duplicated: 0 }).kind).toBe("valid");
-  expect(lookOf("valid", null).kind).toBe("valid");
-  expect(lookOf("invalid", { lost: 1, duplicated: 0 }).kind).toBe("invalid");
+  const verdicts = ["valid, with loss and duplicates", "valid", "invalid"];
+  expect(verdicts.map(kindOf)).toEqual(["warning", "valid", "invalid"]);
 });
 
 it("never rounds a loss away", () => {

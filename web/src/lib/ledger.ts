@@ -3,19 +3,13 @@
 import type { LedgerSum, OffsetRanges, RunLedger } from "../api/types";
 import { integer, plural } from "./format";
 
-type Harmed = Pick<RunLedger, "lost" | "duplicated"> | null | undefined;
+type Harmed = Partial<Pick<RunLedger, "lost" | "duplicated">> | null | undefined;
 
-/** "loss", "duplicates" or both; null if there is neither, or no ledger. */
-export function harmOf(ledger: Harmed): string | null {
-  const kinds = [ledger?.lost ? "loss" : null, ledger?.duplicated ? "duplicates" : null].filter((k) => k !== null);
-  return kinds.length === 0 ? null : kinds.join(" and ");
-}
+/** Whether records were lost or duplicated. */
+export const isHarmed = (ledger: Harmed): boolean => Boolean(ledger?.lost || ledger?.duplicated);
 
-/** The shape and colour of a verdict, and its words. A valid run that lost or duplicated records is a warning. */
-export function lookOf(verdict: string, ledger: Harmed): { kind: string; word: string } {
-  const harm = verdict === "valid" ? harmOf(ledger) : null;
-  return harm === null ? { kind: verdict, word: verdict } : { kind: "warning", word: `valid, with ${harm}` };
-}
+/** The shape and colour of a verdict in words. One that qualifies "valid", as "valid, with loss" does, is a warning. */
+export const kindOf = (verdict: string): string => (verdict.startsWith("valid,") ? "warning" : verdict);
 
 /** "3,512 lost", "20 duplicated". */
 export const damageOf = (ledger: Harmed): string[] =>

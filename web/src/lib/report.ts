@@ -2,7 +2,7 @@
 
 import type { Anomaly, Example, Finding, Harm, Judgement, Json, Report, RunSummary } from "../api/types";
 import { capital, plural, stopped } from "./format";
-import { harmOf, offsetsText } from "./ledger";
+import { isHarmed, offsetsText } from "./ledger";
 
 /** An anomaly with its name. */
 export type Found = Anomaly & { name: string };
@@ -120,7 +120,7 @@ export function leadOf(run: Report | RunSummary): string[] {
   const answer = records.split(/(?<=\.) (?=[A-Z\d])/);
   // The answer about an application begins with its headline.
   const why = reasonOf(run).filter((text) => !records.startsWith(text));
-  return run.verdict !== "valid" && harmOf(run.ledger) === null ? [...why, ...answer] : [...answer, ...why];
+  return run.verdict !== "valid" && !isHarmed(run.ledger) ? [...why, ...answer] : [...answer, ...why];
 }
 
 /** Cases that most likely have one cause: on the same topic-partition, next to the same fault. */

@@ -26,7 +26,7 @@ import { Grounds } from "../components/scorecard";
 import { Shrunk, Trials } from "../components/shrink";
 import { OnTimetable } from "../components/timetables";
 import { estimateText, Interval } from "../components/trend";
-import { ledgersOf } from "../lib/campaign";
+import { verdictsOf } from "../lib/campaign";
 import { plural, roughly } from "../lib/format";
 import { may } from "../lib/session";
 import { useEvents } from "../lib/use-events";
@@ -75,7 +75,7 @@ function Whole({ campaign: c, reload }: { campaign: CampaignDetail; reload: () =
       <header class="hero">
         <h1 class="hero-line" data-testid="campaign">
           <span class="hero-verdict">
-            <CampaignBadge state={c.state} verdict={c.scorecard?.verdict} />
+            <CampaignBadge state={c.state} verdict={c.scorecard?.verdict_in_words} />
           </span>
           <span class="hero-lead">{c.name}</span>
         </h1>
@@ -222,7 +222,7 @@ function Steer({ id, what, done }: { id: string; what: keyof typeof WORDS; done:
 }
 
 function Runs({ campaign }: { campaign: CampaignDetail }) {
-  const ledgers = ledgersOf(campaign.overview);
+  const verdicts = verdictsOf(campaign.overview);
   return (
     <Scroll>
       <table class="campaign-runs">
@@ -245,11 +245,11 @@ function Runs({ campaign }: { campaign: CampaignDetail }) {
               <td class="number">{r.index + 1}</td>
               <td>
                 {r.state === "done" ? (
-                  <VerdictBadge verdict={r.verdict} status="complete" ledger={ledgers.get(r.index)} />
+                  <VerdictBadge verdict={verdicts.get(r.index) ?? r.verdict} status="complete" />
                 ) : (
                   <>
                     <StateBadge state={r.state} />
-                    {r.verdict !== null && <VerdictBadge verdict={r.verdict} ledger={ledgers.get(r.index)} />}
+                    {r.verdict !== null && <VerdictBadge verdict={verdicts.get(r.index) ?? r.verdict} />}
                   </>
                 )}
               </td>

@@ -110,7 +110,7 @@ function Table({ campaigns }: { campaigns: ListedCampaign[] }) {
           {campaigns.map((c) => (
             <tr key={c.id}>
               <td>
-                <CampaignBadge state={c.state} verdict={c.verdict} />
+                <CampaignBadge state={c.state} verdict={c.verdict_in_words ?? c.verdict} />
               </td>
               <th scope="row">
                 <Link class="run-name" href={`/campaigns/${encodeURIComponent(c.id)}`}>

@@ -94,7 +94,7 @@ function Head({ side, run }: { side: string; run: RunSummary }) {
   return (
     <article class="compare-head" aria-label={`Run ${side}`}>
       <p>
-        <b class="side">{side}</b> <VerdictBadge verdict={run.verdict} status={run.status} ledger={run.ledger} />
+        <b class="side">{side}</b> <VerdictBadge verdict={run.verdict_in_words ?? run.verdict} status={run.status} />
       </p>
       <h2>
         <Link href={`/runs/${runPath(run.id)}`}>{run.name}</Link> <span class="run-time">{run.time}</span>

@@ -27,7 +27,6 @@ import { TimeAxis, Windows } from "../components/time-axis";
 import { Verdict } from "../components/verdict";
 import { isOfApplication } from "../lib/application";
 import { isOfSides } from "../lib/sides";
-import { lookOf } from "../lib/ledger";
 import { observations, step } from "../lib/report";
 import { may } from "../lib/session";
 import { fold, open, place, reveal } from "../lib/state";
@@ -87,9 +86,10 @@ export function ReportPage({ id }: { id: string }) {
     if (isObserved) fold("observations", true);
   }, [isObserved]);
   const [name = id, time = ""] = id.split("/");
+  const verdict = report && (detail.data?.summary.verdict_in_words ?? report.verdict);
   useEffect(() => {
-    document.title = `${report?.verdict ? `${lookOf(report.verdict, report.ledger).word} · ` : ""}${name} · Perjury`;
-  }, [name, report]);
+    document.title = `${verdict ? `${verdict} · ` : ""}${name} · Perjury`;
+  }, [name, verdict]);
   const crumbs = (
     <>
       {!alone && (

@@ -17,7 +17,7 @@ export function ScorecardsPage({ cards }: { cards: Scorecard[] }) {
         <h1 class="page-title">Audit of {title}</h1>
         {cards.map((card) => (
           <p key={card.id} class={`answer conclusion tone-${card.tone}`} data-testid="conclusion">
-            <VerdictBadge verdict={card.verdict} /> {cards.length > 1 && `${card.cluster}: `}
+            <VerdictBadge verdict={card.verdict_in_words} /> {cards.length > 1 && `${card.cluster}: `}
             {card.answer}
           </p>
         ))}

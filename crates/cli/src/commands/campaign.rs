@@ -34,7 +34,7 @@ use perjury_render::{Origin, junit_of_all};
 use perjury_run::{Clusters, warnings};
 use perjury_store::{Index, Run, Store};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -318,12 +318,18 @@ fn text_of(campaigns: &CampaignStore, campaign: &Campaign) -> Result<String> {
     if let Some(result) = ShrinkResult::of(campaign) {
         return Ok(super::shrink::rerun::text(&result, campaigns.store().root()));
     }
+    let overview =
+        Overview::read(campaign, campaigns, &Index::open(Arc::clone(campaigns.store()))?)?;
+    let cells = overview.settings.iter().flat_map(|setting| setting.cells.iter().flatten());
+    let words = BTreeMap::from_iter(
+        cells.filter_map(|cell| Some((cell.run, cell.verdict_in_words.as_deref()?))),
+    );
     let row = |run: &CampaignRun| {
         let [verdict, records, finding] = match stored(campaigns.store(), run) {
             Some(stored) => runs::outcome(&stored.summary),
-            None => match run.verdict.as_deref() {
+            None => match words.get(&run.index) {
                 Some(verdict) => {
-                    [verdict, "", "the run was deleted"].map(|it| (it.to_owned(), PLAIN))
+                    [*verdict, "", "the run was deleted"].map(|it| (it.to_owned(), PLAIN))
                 }
                 None => [json!(run.state).as_str().unwrap_or_default(), "", ""]
                     .map(|text| (text.to_owned(), PLAIN)),
@@ -338,7 +344,8 @@ fn text_of(campaigns: &CampaignStore, campaign: &Campaign) -> Result<String> {
     let mut runs = campaign.runs.iter().filter_map(|run| stored(campaigns.store(), run));
     let first = runs.find(|run| run.summary.violations > 0);
     let open = first.map(|run| format!("\nperjury open {}", stores::typed(run.dir.path())));
-    let (conclusion, changes) = (conclusion(campaigns, campaign)?, changes(campaigns, campaign)?);
+    let (conclusion, changes) =
+        (conclusion(campaigns, campaign, &overview)?, changes(campaigns, campaign)?);
     Ok(format!("{table}\n\n{conclusion}{}{changes}", open.unwrap_or_default()))
 }
 
@@ -360,9 +367,11 @@ pub(super) fn changes(campaigns: &CampaignStore, campaign: &Campaign) -> Result<
 }
 
 /// The state of a campaign and what its runs add up to.
-fn conclusion(campaigns: &CampaignStore, campaign: &Campaign) -> Result<String> {
-    let overview =
-        Overview::read(campaign, campaigns, &Index::open(Arc::clone(campaigns.store()))?)?;
+fn conclusion(
+    campaigns: &CampaignStore,
+    campaign: &Campaign,
+    overview: &Overview,
+) -> Result<String> {
     let left = overview
         .remaining_ms
         .map(|ms| format!(", about {} left", style::span(Duration::from_millis(ms))));

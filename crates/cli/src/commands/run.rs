@@ -341,8 +341,8 @@ impl Job<'_> {
         let console = Stderr { quiet };
         if !report.is_of_application() {
             let plan = stores::typed(&dir.plan_path());
-            let untested = perjury_run::promises::untested_by(self.plan.worker.workload).join(", ");
-            if !report.is_of_sequences() {
+            let untested = left_to_audit(&report).join(", ");
+            if !report.is_of_sequences() && !untested.is_empty() {
                 console.print(&format!(
                     "note    not tested: {untested}. perjury audit tries them all"
                 ));
@@ -392,4 +392,13 @@ fn stop_when_stdin_closes(stop: Stop) {
         let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
         stop.ask();
     });
+}
+
+/// The names of the promises that a run did not test, and that an audit of any cluster plans runs for.
+fn left_to_audit(report: &Report) -> Vec<&'static str> {
+    let left = report.promises.iter().filter(|(promise, result)| {
+        matches!(result, perjury_report::promise::PromiseResult::NotTested { .. })
+            && perjury_run::Workload::embedded().any(|workload| workload.tries(*promise))
+    });
+    left.map(|(promise, _)| promise.name()).collect()
 }

@@ -73,7 +73,7 @@ pub(super) fn outcome(run: &RunSummary) -> [(String, Style); 3] {
         _ => finding,
     };
     [
-        (run.verdict.clone().unwrap_or_else(|| run.status.as_str().to_owned()), colour),
+        (run.verdict_in_words.clone().unwrap_or_else(|| run.status.as_str().to_owned()), colour),
         (records, if is_damaged { colour } else { PLAIN }),
         (finding.cloned().unwrap_or_default(), PLAIN),
     ]

@@ -207,6 +207,7 @@ impl Digest {
             run.findings.iter().any(|one| one.is_violation() && one.signature == *signature)
         };
         match run.verdict.as_deref() {
+            Some("invalid") if run.only_stand_in_failed() => Verdict::Unknown,
             Some("invalid") if signatures.any(shows) => Verdict::Invalid,
             Some("invalid" | "valid") if run.reasons.is_empty() => Verdict::Valid,
             _ => Verdict::Unknown,

@@ -8,7 +8,10 @@ use crate::campaign::{Campaign, CampaignRun, RunState};
 use crate::campaign_store::CampaignStore;
 use chrono::{DateTime, Utc};
 use perjury_checker::ledger::Tone;
-use perjury_store::{Estimate, Index, IndexError, LedgerSum, RunLedger, RunRecord, RunSummary};
+use perjury_store::{
+    Estimate, Index, IndexError, LedgerSum, Retest, RunLedger, RunRecord, RunSummary,
+    verdict_in_words,
+};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,16 +19,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What is known of a run in addition to what its campaign says.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RunFacts {
-    /// The violations that were found, the worst first.
-    pub findings: Vec<String>,
+    /// Its results, its findings and its ledger.
+    pub record: RunRecord,
     /// When it began.
     pub started: Option<DateTime<Utc>>,
     /// When it ended.
     pub finished: Option<DateTime<Utc>>,
-    /// Its acknowledged records by their fate.
-    pub ledger: Option<RunLedger>,
-    /// Whether it ended before its first operation.
-    pub could_not_start: bool,
 }
 
 impl From<&RunSummary> for RunFacts {
@@ -33,26 +32,13 @@ impl From<&RunSummary> for RunFacts {
         let time = |text: &Option<String>| {
             Some(DateTime::parse_from_rfc3339(text.as_ref()?).ok()?.with_timezone(&Utc))
         };
-        let violations = run.findings.iter().filter(|finding| finding.is_violation());
-        RunFacts {
-            findings: violations.map(|f| f.signature.clone()).collect(),
-            started: time(&run.started),
-            finished: time(&run.finished),
-            ledger: run.ledger,
-            could_not_start: RunRecord::from(run).problem.is_some(),
-        }
+        RunFacts { record: run.into(), started: time(&run.started), finished: time(&run.finished) }
     }
 }
 
 impl From<&RunRecord> for RunFacts {
     fn from(run: &RunRecord) -> RunFacts {
-        let violations = run.findings.iter().filter(|finding| finding.is_violation);
-        RunFacts {
-            findings: violations.map(|f| f.signature.clone()).collect(),
-            ledger: run.ledger,
-            could_not_start: run.problem.is_some(),
-            ..RunFacts::default()
-        }
+        RunFacts { record: run.clone(), ..RunFacts::default() }
     }
 }
 
@@ -118,6 +104,9 @@ pub struct Setting {
 pub struct Cell {
     /// Its position among the campaign's runs.
     pub run: usize,
+    /// Its verdict for a reader, such as `valid, with loss`; absent before it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verdict_in_words: Option<String>,
     /// Its worst violation.
     pub finding: Option<String>,
     /// Its acknowledged records by their fate.
@@ -147,8 +136,11 @@ pub struct SettingChange {
     pub better: usize,
     /// Violations that were not found before.
     pub new: Vec<String>,
-    /// Violations that were found before but not this time. Empty until all runs of the setting have ended.
+    /// Violations that were found before, while a run now kept the promises that they broke, under the same faults. Empty until all runs
+    /// of the setting have ended.
     pub gone: Vec<String>,
+    /// The other violations that were found before but not this time: no run has tested them. Empty until all runs have ended.
+    pub not_tested: Vec<String>,
 }
 
 /// The runs of one setting, by column.
@@ -263,20 +255,29 @@ fn rows_of_names(campaign: &Campaign) -> BTreeMap<&str, Row<'_>> {
 }
 
 fn cell(run: &CampaignRun, facts: &Facts) -> Cell {
-    let finding = findings(run, facts).first().cloned();
-    Cell { run: run.index, finding, ledger: ledger(run, facts) }
+    let ledger = ledger(run, facts);
+    Cell {
+        run: run.index,
+        verdict_in_words: run.verdict.as_deref().map(|verdict| verdict_in_words(verdict, ledger)),
+        finding: findings(run, facts).first().map(|signature| (*signature).to_owned()),
+        ledger,
+    }
 }
 
 /// A report counts once the campaign has taken its verdict.
-fn ledger(run: &CampaignRun, facts: &Facts) -> Option<RunLedger> {
-    facts.get(run.run.as_ref().filter(|_| run.verdict.is_some())?)?.ledger
+fn record<'a>(run: &CampaignRun, facts: &'a Facts) -> Option<&'a RunRecord> {
+    Some(&facts.get(run.run.as_ref().filter(|_| run.verdict.is_some())?)?.record)
 }
 
-/// The violations of a run. Other findings in a run that broke no promise do not count.
-fn findings<'a>(run: &CampaignRun, facts: &'a Facts) -> &'a [String] {
-    let broke = run.verdict.as_deref() == Some("invalid");
-    let facts = run.run.as_ref().filter(|_| broke).and_then(|id| facts.get(id));
-    facts.map_or(&[], |facts| &facts.findings)
+fn ledger(run: &CampaignRun, facts: &Facts) -> Option<RunLedger> {
+    record(run, facts)?.ledger
+}
+
+/// The violations of a run, the worst first. Other findings in a run that broke no promise do not count.
+fn findings<'a>(run: &CampaignRun, facts: &'a Facts) -> Vec<&'a str> {
+    let broke = record(run, facts).filter(|_| run.verdict.as_deref() == Some("invalid"));
+    let all = broke.into_iter().flat_map(|run| &run.findings);
+    all.filter(|one| one.is_violation).map(|one| one.signature.as_str()).collect()
 }
 
 fn judged(row: &Row<'_>) -> Estimate {
@@ -298,17 +299,22 @@ fn change(old: &Row<'_>, new: &Row<'_>, facts: &Facts) -> Option<SettingChange> 
             .count()
     };
     let all = |row: &Row<'_>| -> BTreeSet<String> {
-        row.values().flat_map(|run| findings(run, facts).iter().cloned()).collect()
+        row.values().flat_map(|run| findings(run, facts)).map(str::to_owned).collect()
     };
     let (found_before, found) = (all(old), all(new));
     let is_over = new.values().all(|r| !matches!(r.state, RunState::Queued | RunState::Running));
-    let gone = found_before.difference(&found).filter(|_| is_over).cloned().collect();
+    let absent = found_before.difference(&found).filter(|_| is_over).cloned();
+    let (gone, not_tested) = absent.partition(|signature: &String| {
+        let retest = Retest::of(signature, old.values().filter_map(|run| record(run, facts)));
+        new.values().filter_map(|run| record(run, facts)).any(|run| retest.is_passed_by(run))
+    });
     Some(SettingChange {
         before,
         worse: became("valid", "invalid"),
         better: became("invalid", "valid"),
         new: found.difference(&found_before).cloned().collect(),
         gone,
+        not_tested,
     })
 }
 
@@ -372,195 +378,4 @@ fn remaining_ms(
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::campaign::CampaignState;
-
-    fn at(ms: i64) -> DateTime<Utc> {
-        DateTime::from_timestamp_millis(1_700_000_000_000 + ms).unwrap()
-    }
-
-    /// Each run as setting, seed, state and verdict; it is called after its campaign and place.
-    fn campaign(id: &str, runs: &[(&str, u64, RunState, &str)]) -> Campaign {
-        let runs =
-            runs.iter().enumerate().map(|(index, (setting, seed, state, verdict))| CampaignRun {
-                index,
-                state: *state,
-                run: (*state != RunState::Queued).then(|| format!("{id}/{index}")),
-                verdict: (!verdict.is_empty()).then(|| (*verdict).to_owned()),
-                seed: *seed,
-                summary: format!("{setting} · seed {seed}"),
-                name: "c".into(),
-                expected_ms: 10_000,
-                earlier: Vec::new(),
-                problem: None,
-                replay_of: None,
-                sought: Vec::new(),
-                place: None,
-            });
-        Campaign {
-            id: id.into(),
-            state: CampaignState::Running,
-            runs: runs.collect(),
-            ..Campaign::new("c", &[], at(0))
-        }
-    }
-
-    fn facts(of: &[(&str, &[&str], i64)]) -> Facts {
-        let fact = |(id, findings, took): &(&str, &[&str], i64)| {
-            let findings = findings.iter().map(|f| (*f).to_owned()).collect();
-            let finished = (*took > 0).then(|| at(*took));
-            (
-                (*id).to_owned(),
-                RunFacts { findings, started: Some(at(0)), finished, ..RunFacts::default() },
-            )
-        };
-        of.iter().map(fact).collect()
-    }
-
-    use RunState::{Done, Queued, Running};
-
-    #[test]
-    fn runs_stand_by_setting_seed_and_repeat() {
-        let c = campaign(
-            "b",
-            &[
-                ("x", 9, Done, "invalid"),
-                ("y", 9, Done, "valid"),
-                ("x", 2, Done, "valid"),
-                ("y", 2, Running, ""),
-                ("x", 9, Queued, ""),
-                ("y", 9, Queued, ""),
-            ],
-        );
-        let overview = Overview::of(
-            &c,
-            None,
-            &facts(&[("b/0", &["lost-write"], 1), ("b/2", &["stale"], 1)]),
-            at(0),
-        );
-        let columns: Vec<_> = overview.columns.iter().map(|c| (c.seed, c.repeat)).collect();
-        assert_eq!(columns, [(9, 1), (9, 2), (2, 1)]);
-        let [x, y] = &overview.settings[..] else { panic!("{overview:?}") };
-        let runs =
-            |s: &Setting| s.cells.iter().map(|c| c.as_ref().map(|c| c.run)).collect::<Vec<_>>();
-        assert_eq!(
-            (runs(x), runs(y)),
-            (vec![Some(0), Some(4), Some(2)], vec![Some(1), Some(5), Some(3)])
-        );
-        assert_eq!(x.cells[0].as_ref().unwrap().finding.as_deref(), Some("lost-write"));
-        assert_eq!(x.cells[2].as_ref().unwrap().finding, None, "it broke no promise");
-        assert_eq!((x.estimate.violations, x.estimate.judged, y.estimate.judged), (1, 2, 1));
-        assert_eq!((x.change.as_ref(), overview.before.as_ref()), (None, None));
-    }
-
-    #[test]
-    fn a_setting_is_compared_with_itself_in_the_campaign_before() {
-        let old = campaign(
-            "a",
-            &[
-                ("x", 1, Done, "valid"),
-                ("x", 2, Done, "invalid"),
-                ("y", 1, Done, "valid"),
-                ("z", 1, Done, "unknown"),
-            ],
-        );
-        let new = campaign(
-            "b",
-            &[
-                ("x", 1, Done, "invalid"),
-                ("x", 2, Done, "valid"),
-                ("x", 3, Done, "invalid"),
-                ("z", 1, Done, "valid"),
-            ],
-        );
-        let known =
-            facts(&[("a/1", &["stale"], 1), ("b/0", &["lost"], 1), ("b/2", &["lost", "twice"], 1)]);
-        let overview = Overview::of(&new, Some(&old), &known, at(0));
-        let change = overview.settings[0].change.clone().unwrap();
-        assert_eq!((change.worse, change.better, change.before.violations), (1, 1, 1));
-        assert_eq!(
-            (change.new, change.gone),
-            (vec!["lost".into(), "twice".into()], vec!["stale".into()])
-        );
-        assert_eq!(overview.settings[1].change, None, "nothing was judged before");
-        assert_eq!(overview.before.unwrap().dropped, ["y"]);
-        let mut going_on = new;
-        going_on.runs[2].state = Running;
-        let overview = Overview::of(&going_on, Some(&old), &known, at(0));
-        assert!(
-            overview.settings[0].change.as_ref().unwrap().gone.is_empty(),
-            "it may still be found"
-        );
-    }
-
-    /// The conclusion of runs of 10,000 records, each as setting, verdict and the number of lost records if it has a ledger.
-    fn concluded(runs: &[(&str, &str, Option<u64>)]) -> (String, Tone) {
-        let state = |verdict: &str| if verdict.is_empty() { Queued } else { Done };
-        let planned: Vec<_> = runs.iter().map(|r| (r.0, 1, state(r.1), r.1)).collect();
-        let known = runs.iter().enumerate().map(|(index, run)| {
-            let of = |lost| RunLedger { acknowledged: 10_000, lost, ..RunLedger::default() };
-            let (findings, ledger) = (vec!["acknowledged-early".to_owned()], run.2.map(of));
-            (format!("b/{index}"), RunFacts { findings, ledger, ..RunFacts::default() })
-        });
-        let overview = Overview::of(&campaign("b", &planned), None, &known.collect(), at(0));
-        (overview.conclusion, overview.tone)
-    }
-
-    #[test]
-    fn the_conclusion_says_what_was_broken_and_lost_and_claims_no_more_than_is_known() {
-        let clean = ("x", "valid", Some(0));
-        for (other, sentence, tone) in [
-            (
-                clean,
-                "No promise was broken in 2 runs, and nothing was lost or duplicated among 20,000 acknowledged records.",
-                Tone::Good,
-            ),
-            (("x", "valid", None), "No promise was broken in 2 runs.", Tone::Good),
-            (
-                ("y", "valid", Some(3512)),
-                "No promise was broken in 2 runs, but 1 run lost 3,512 acknowledged records.",
-                Tone::Warning,
-            ),
-            (
-                ("y", "invalid", Some(1005)),
-                "1 of 2 runs broke a promise (acknowledged-early), only with y; 1 run lost 1,005 acknowledged records.",
-                Tone::Bad,
-            ),
-            (
-                ("x", "invalid", None),
-                "1 of 2 runs broke a promise (acknowledged-early).",
-                Tone::Bad,
-            ),
-            (
-                ("x", "unknown", None),
-                "No promise was broken in 1 run; 1 run was inconclusive.",
-                Tone::Unknown,
-            ),
-        ] {
-            assert_eq!(concluded(&[clean, other]), (sentence.to_owned(), tone));
-        }
-        let waiting = "No run has been conclusive yet; 1 run is still to come.";
-        assert_eq!(concluded(&[("x", "", None)]), (waiting.to_owned(), Tone::Unknown));
-    }
-
-    #[test]
-    fn the_rest_takes_what_its_like_took() {
-        let runs = [
-            ("x", 1, Done, "valid"),
-            ("x", 2, Running, ""),
-            ("x", 3, Queued, ""),
-            ("y", 1, Queued, ""),
-        ];
-        let c = campaign("b", &runs);
-        let known = facts(&[("b/0", &[], 14_000), ("b/1", &[], 0)]);
-        // 14 s less the 4 s that are over, 14 s, and the plan's 10 s with the 4 s that the other's was off.
-        let left = |before, known| Overview::of(&c, before, known, at(4_000)).remaining_ms;
-        assert_eq!(left(None, &known), Some(10_000 + 14_000 + 14_000));
-        let old = campaign("a", &[("y", 7, Done, "valid")]);
-        let both = facts(&[("b/0", &[], 14_000), ("b/1", &[], 0), ("a/0", &[], 30_000)]);
-        assert_eq!(left(Some(&old), &both), Some(10_000 + 14_000 + 30_000));
-        let over = campaign("b", &runs[..1]);
-        assert_eq!(Overview::of(&over, None, &known, at(0)).remaining_ms, None);
-    }
-}
+mod tests;

@@ -397,6 +397,7 @@ pub(crate) fn judge_summary(stored: &Value, report: &Report) -> Value {
     };
     let findings = Vec::<RunFinding>::deserialize(json!(report.findings)).unwrap_or_default();
     summary["verdict"] = report.verdict.as_str().into();
+    summary["verdict_in_words"] = report.verdict_in_words().into();
     summary["reasons"] = report.reasons.clone().into();
     summary["operations"] = report.operations.into();
     summary["anomalies"] = counts(false);

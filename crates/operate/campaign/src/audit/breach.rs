@@ -1,6 +1,7 @@
 //! A finding as a scorecard lists it.
 
 use super::Audit;
+use super::outcome::Outcome;
 use perjury_report::words::capital;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,9 @@ pub struct Breach {
     /// The same in words, with the evidence, or with the replay that helps to decide.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_fault: Option<String>,
+    /// Whether it is of Perjury's own librdkafka, in a role that the audited library lacks. It then breaks no promise of the scorecard.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_stand_in: bool,
     /// How long the audit had taken by the end of that run, in milliseconds.
     #[serde(default)]
     pub found_after_ms: Option<u64>,
@@ -52,22 +56,27 @@ pub struct Breach {
 pub enum Repetition {
     /// It showed again.
     Showed,
-    /// It did not.
+    /// It did not, and the repetition kept the promises that the finding had broken.
     DidNotShow,
-    /// There was no time to try.
+    /// There was no time to try, or the repetition did not test those promises.
     NotTried,
 }
 
 impl Repetition {
     pub(super) fn of(audit: &Audit, finding: &Breach) -> Option<Repetition> {
-        let (turn, _) = audit.outcomes().find(|(turn, one)| {
+        let (turn, first) = audit.outcomes().find(|(turn, one)| {
             turn.round.is_some() && turn.meets_faults() && one.findings.contains(finding)
         })?;
+        let signature = finding.signature.as_deref().unwrap_or_default();
+        let has_kept = |again: &Outcome| {
+            let mut broken = first.promises.broken_by(signature);
+            again.inconclusive.is_none() && broken.all(|one| again.promises[one].is_kept())
+        };
         Some(match audit.repetition_of(turn).and_then(|again| again.outcome.as_ref()) {
             Some(one) if one.findings.iter().any(|other| other.name() == finding.name()) => {
                 Repetition::Showed
             }
-            Some(one) if one.inconclusive.is_none() => Repetition::DidNotShow,
+            Some(one) if has_kept(one) => Repetition::DidNotShow,
             _ => Repetition::NotTried,
         })
     }
@@ -124,6 +133,10 @@ impl Breach {
     }
 
     fn what_happened(&self) -> String {
-        capital(self.harm.as_ref().unwrap_or(&self.title))
+        let what = capital(self.harm.as_ref().unwrap_or(&self.title));
+        match self.is_of_stand_in {
+            true => format!("{what}, with Perjury's librdkafka in place of the library"),
+            false => what,
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Scorecards as Markdown, side by side.
 
-use super::scorecard::{Row, Scorecard, Standing};
+use super::row::{Row, Standing};
+use super::scorecard::Scorecard;
 
 /// The findings and the promises, with a column for each scorecard, and below them the first case of each finding.
 #[must_use]
@@ -72,7 +73,9 @@ fn cell(row: &Row) -> String {
     let standing =
         if row.standing == Standing::Broken { "**broken**" } else { row.standing.as_str() };
     let effort = (row.effort.runs > 0).then(|| format!("{}.", row.effort));
-    let told: Vec<String> = row.remark.iter().map(|remark| text(remark)).chain(effort).collect();
+    let occasions = row.occasions.iter().map(|occasions| format!("{occasions}."));
+    let said = occasions.chain(row.remark.clone()).map(|said| text(&said));
+    let told: Vec<String> = said.chain(effort).collect();
     if told.is_empty() { standing.to_owned() } else { format!("{standing}: {}", told.join(" ")) }
 }
 

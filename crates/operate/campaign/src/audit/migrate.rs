@@ -1,16 +1,33 @@
 //! Brings the audits of releases up to 0.6.0 up to date. They stored no scorecard, and the earlier ones set out to try less than today's.
 
-use super::Audit;
+use super::outcome::{Outcome, results_in};
+use super::row::Standing;
 use super::scorecard::{Aims, Scorecard};
 use super::threats::Threat;
+use super::{Audit, Turn};
+use crate::campaign::Campaign;
 use crate::campaign_store::{CampaignStore, CampaignStoreError, RESULT};
-use perjury_run::Promise;
-use perjury_store::write_json;
+use perjury_report::promise::{Breach, Damage, Lack, Promise, PromiseResult, Results};
+use perjury_store::{Store, write_json};
 use perjury_worker::options::On;
 use perjury_worker::plan::Workload;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::collections::BTreeMap;
 
-/// Stores the scorecard of each audit that has ended. Any other keeps its runs, and goes on as an audit of today.
+/// What an earlier release stored of a run to decide which promises it had kept.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Former {
+    /// The promises that its configuration did not make, each with the rule that said so.
+    unpromised: BTreeMap<Promise, String>,
+    #[serde(default)]
+    unexercised: Vec<Promise>,
+    #[serde(default)]
+    remote_reads: u64,
+}
+
+/// Stores the scorecard of each audit that has ended. Any other takes the results of its runs from their reports, and goes on as an
+/// audit of today.
 ///
 /// Each audit takes one atomic write, and none if that has been made. A campaign that cannot be read is left as it is.
 pub(crate) fn migrate(campaigns: &CampaignStore) -> Result<(), CampaignStoreError> {
@@ -18,23 +35,101 @@ pub(crate) fn migrate(campaigns: &CampaignStore) -> Result<(), CampaignStoreErro
         let Some(audit) = campaign.search.audit.as_deref() else { continue };
         let mut stored: Value = campaigns.read(&campaign.id, "campaign.json")?;
         let state = stored["audit"].take();
-        let untried = untried(audit, &state);
-        if campaign.state.is_final() {
-            let card = Scorecard::new(&campaign, audit, &aims(audit, &state, &untried));
-            let written = write_json(&campaigns.path(&campaign.id)?.join(RESULT), &card);
-            // An audit of 0.6.0 has the same scorecard without the file, so its store opens on a disk that is full or read-only.
-            if !has(&state, "tests_failovers") {
-                written?;
-            }
-        } else if !untried.is_empty() {
-            let turns = campaign.search.audit.iter_mut().flat_map(|audit| &mut audit.turns);
-            for outcome in turns.filter_map(|turn| turn.outcome.as_mut()) {
-                outcome.unexercised.extend(&untried);
-            }
-            campaigns.save(&campaign)?;
+        let written = if campaign.state.is_final() {
+            let aims = aims(audit, &state, &untried(audit, &state));
+            let card = as_released(&campaign, audit, &aims)
+                .unwrap_or_else(|| Scorecard::new(&campaign, audit, &aims));
+            let path = campaigns.path(&campaign.id)?.join(RESULT);
+            write_json(&path, &card).map_err(CampaignStoreError::from)
+        } else if take_results_from_reports(&mut campaign, campaigns.store()) {
+            campaigns.save(&campaign)
+        } else {
+            Ok(())
+        };
+        // An audit of 0.6.0 needs neither write, so its store opens on a disk that is full or read-only.
+        if !has(&state, "tests_failovers") {
+            written?;
         }
     }
     Ok(())
+}
+
+/// Returns whether the audit had a run of an earlier release. One that was deleted has kept nothing.
+fn take_results_from_reports(campaign: &mut Campaign, store: &Store) -> bool {
+    let mut has_changed = false;
+    let turns = campaign.search.audit.iter_mut().flat_map(|audit| &mut audit.turns);
+    for (at, turn) in turns.enumerate() {
+        let Some(outcome) = turn.outcome.take_if(|one| one.former.is_some()) else { continue };
+        let dir = campaign.runs.get(at).and_then(|run| run.dir(store));
+        let promises = dir.and_then(|dir| results_in(turn, &dir)).unwrap_or_default();
+        turn.outcome = Some(Outcome { promises, former: None, ..outcome });
+        has_changed = true;
+    }
+    has_changed
+}
+
+/// The scorecard that an earlier release showed of an audit that it had ended; none for any other audit.
+pub(super) fn as_released(campaign: &Campaign, audit: &Audit, aims: &Aims) -> Option<Scorecard> {
+    if !campaign.state.is_final() || audit.outcomes().any(|(_, one)| one.former.is_none()) {
+        return None;
+    }
+    let mut judged = audit.clone();
+    for turn in &mut judged.turns {
+        let Some(mut outcome) = turn.outcome.take() else { continue };
+        let former = outcome.former.take()?;
+        outcome.promises = Results::new(|promise| former.result(promise, turn, &outcome));
+        turn.outcome = Some(outcome);
+    }
+    let mut card = Scorecard::new(campaign, &judged, aims);
+    for row in &mut card.rows {
+        // That release counted no occasions, and had a rule where today's results have settings.
+        row.occasions = None;
+        let rule =
+            audit.outcomes().find_map(|(_, one)| one.former.as_ref()?.unpromised.get(&row.promise));
+        if row.standing == Standing::NotPromised && row.promise != Promise::RecoveryTime {
+            let is_damaged =
+                audit.outcomes().any(|(_, one)| !Former::damage(row.promise, one).is_empty());
+            let told = row.remark.take().filter(|_| is_damaged || rule.is_none());
+            row.remark =
+                told.into_iter().chain(rule.cloned()).reduce(|all, one| format!("{all} {one}"));
+        }
+    }
+    Some(card)
+}
+
+impl Former {
+    /// The records of a run that bear on this promise, and were lost or duplicated.
+    fn damage(promise: Promise, run: &Outcome) -> Damage {
+        match promise {
+            Promise::Durability => Damage { lost: run.lost, ..Damage::default() },
+            Promise::NoDuplicates => Damage { duplicated: run.duplicated, ..Damage::default() },
+            _ => Damage::default(),
+        }
+    }
+
+    /// What the release made of a promise in this run. It took a conclusive run for one occasion.
+    fn result(&self, promise: Promise, turn: &Turn, run: &Outcome) -> PromiseResult {
+        let is_withdrawn = self.unpromised.contains_key(&promise);
+        let is_legal = run.broken.is_empty() || is_withdrawn;
+        let allowed = if is_legal { Former::damage(promise, run) } else { Damage::default() };
+        let is_idle = self.unexercised.contains(&promise)
+            || (promise == Promise::TieredStorage && self.remote_reads == 0);
+        if let Some(first) = run.broken.get(&promise) {
+            let finding = first.signature.clone().unwrap_or_default();
+            let breach = Breach { finding, anomaly: first.anomaly.clone(), cases: first.cases };
+            PromiseResult::Broken { by: vec![breach] }
+        } else if !turn.tries(promise) {
+            PromiseResult::default()
+        } else if is_withdrawn || !allowed.is_empty() {
+            PromiseResult::NotPromised { settings: vec!["these settings".into()], allowed }
+        } else if let Some(why) = &run.inconclusive {
+            PromiseResult::not_tested(Lack::Undecided, why)
+        } else if run.faults.is_empty() && promise != Promise::CorrectAnswers {
+            PromiseResult::not_tested(Lack::NoOccasion, "It held, but no fault was witnessed.")
+        } else {
+            PromiseResult::held(promise, u64::from(!is_idle))
+        }
+    }
 }
 
 /// Whether a stored audit had the ability which this flag announced. Today's have all abilities, no such flag, and a key that 0.3.0

@@ -13,6 +13,7 @@ mod progress;
 pub mod real;
 mod replay;
 mod rounds;
+mod row;
 mod schedule;
 mod scorecard;
 mod sequences;
@@ -29,7 +30,8 @@ pub use breach::{Breach, Repetition};
 pub use markdown::markdown;
 pub(crate) use migrate::migrate;
 pub use progress::{Choice, Progress};
-pub use scorecard::{Effort, Row, SCORECARD_SCHEMA, Scorecard, Standing};
+pub use row::{Effort, Row, Standing};
+pub use scorecard::{SCORECARD_SCHEMA, Scorecard};
 pub use shards::AuditTurn;
 
 use crate::campaign::Campaign;
@@ -38,6 +40,7 @@ use crate::search::{Ended, Execution, Search};
 use behaviour::Behaviour;
 use outcome::Outcome;
 use perjury_report::catalogue::brief::brief;
+use perjury_report::promise::PromiseResult;
 use perjury_run::{Promise, ResolveContext, RunPlan, Settings, Span, Survey};
 use perjury_store::{Provenance, Purpose, RunDir};
 use perjury_worker::plan::{Action, ClientSettings, FaultType, Workload};
@@ -48,6 +51,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 use strike::Strike;
+use threats::Threat;
 
 /// The settings that an audit chooses itself.
 pub const DECIDED_BY_AUDIT: [&str; 10] = [
@@ -176,6 +180,7 @@ impl Turn {
         !self.is_survey && !self.workload.sends_raw_requests()
     }
 
+    /// Whether it was planned for this promise. Only its results say what it has tested.
     fn tries(&self, promise: Promise) -> bool {
         // Up to release 0.5.0, clients worked during a survey.
         let has_clients = self.planned_ms > 0;
@@ -398,9 +403,12 @@ impl Audit {
 
     /// Whether no further run can show that this promise is kept.
     fn is_settled(&self, promise: Promise) -> bool {
-        self.outcomes().any(|(_, one)| {
-            one.broken.contains_key(&promise) || one.unpromised.contains_key(&promise)
-        }) || scorecard::undermined_by(self, promise).is_some()
+        self.outcomes().any(|(turn, one)| {
+            // Runs without a late EndTxn may still keep it.
+            let is_withdrawn = matches!(one.promises[promise], PromiseResult::NotPromised { .. })
+                && !Threat::LATE_END.came_in(one);
+            one.broken.contains_key(&promise) || (is_withdrawn && turn.tries(promise))
+        }) || row::undermined_by(self, promise).is_some()
             || self.lack_for(promise).is_some()
     }
 
@@ -409,15 +417,16 @@ impl Audit {
         // Nobody sees how the brokers of a cluster end that was running already.
         let has_processes = self.bases.iter().all(|base| !base.cluster.is_found());
         Promise::ALL.into_iter().filter(move |one| match one {
+            _ if self.outcomes().any(|(_, run)| run.broken.contains_key(one)) => true,
             // It needs no fault, so it has a row only where it is broken.
-            Promise::ValidResponses => self.outcomes().any(|(_, run)| run.broken.contains_key(one)),
+            Promise::ValidResponses => false,
             Promise::CorrectAnswers => {
                 self.sequences.is_some() || self.ruled_out.contains_key(Workload::Protocol.as_str())
             }
             Promise::TieredStorage => self.turns.iter().any(|turn| turn.is_tiered),
-            Promise::StableBrokers => self.outcomes().any(|(_, run)| {
-                (run.exceptions.is_some() && has_processes) || run.broken.contains_key(one)
-            }),
+            Promise::StableBrokers => {
+                has_processes && self.outcomes().any(|(_, run)| run.exceptions.is_some())
+            }
             _ => true,
         })
     }
@@ -447,9 +456,8 @@ impl Audit {
         let during = before_ms..before_ms + took_ms.unwrap_or(0);
         let mut seen = runs.first().map(|(dir, _)| behaviour::of_logs(dir)).unwrap_or_default();
         for (at, (turn, (dir, problem))) in self.turns[open].iter_mut().zip(runs).enumerate() {
-            let history = outcome::history_of(dir);
-            seen.extend(history.iter().flat_map(behaviour::of_errors));
-            let outcome = Outcome::of(turn, (dir, history.as_ref()), *problem, during.end);
+            seen.extend(outcome::history_of(dir).iter().flat_map(behaviour::of_errors));
+            let outcome = Outcome::of(turn, dir, *problem, during.end);
             // The runs of a round share its time.
             turn.outcome = Some(Outcome {
                 took_ms: if at == 0 { during.end - during.start } else { 0 },

@@ -2,18 +2,15 @@
 
 use super::Turn;
 use super::breach::Breach;
+use super::migrate::Former;
 use super::strike::Strike;
-use super::tiers;
-use perjury_checker::finding::Finding;
 use perjury_checker::{Judgement, Report};
-use perjury_history::tiers::RemoteOffsets;
 use perjury_history::{History, Maintenance};
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
 use perjury_report::harm;
+use perjury_report::promise::{Lack, Promise, PromiseResult, Results};
 use perjury_report::words::counted;
-use perjury_run::promises::{Promise, broken_by};
-use perjury_store::RunDir;
-use perjury_worker::plan::Workload;
+use perjury_store::{RunDir, StandIn};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -25,7 +22,10 @@ const OF_FAULTS: [&str; 3] =
 pub(super) struct Outcome {
     pub(super) took_ms: u64,
     pub(super) operations: u64,
-    /// Why it does not show that promises were kept.
+    /// The result of each promise. In the audit of a library, these are that library's.
+    #[serde(default)]
+    pub(super) promises: Results,
+    /// What kept its check from a verdict, apart from a lack of faults.
     pub(super) inconclusive: Option<String>,
     pub(super) acknowledged: u64,
     /// The kinds of the witnessed faults, if writes were exposed to them.
@@ -39,7 +39,7 @@ pub(super) struct Outcome {
     #[serde(default)]
     pub(super) struck: Vec<Strike>,
     pub(super) longest_gap_ms: Option<u64>,
-    /// The worst violation of each promise.
+    /// The worst finding of each promise that is broken.
     pub(super) broken: BTreeMap<Promise, Breach>,
     /// The violation that leads each of its findings.
     #[serde(default)]
@@ -47,30 +47,26 @@ pub(super) struct Outcome {
     /// The signatures of the brokers' internal errors. Releases up to 0.4.0 looked for neither these nor crashes.
     #[serde(default)]
     pub(super) exceptions: Option<Vec<String>>,
-    /// The promises that nothing in its history could have broken.
-    #[serde(default)]
-    pub(super) unexercised: Vec<Promise>,
-    /// The promises that its configuration does not make, each with the rule that says so.
-    pub(super) unpromised: BTreeMap<Promise, String>,
     /// Records that were lost or duplicated, whether or not that broke a promise.
     pub(super) lost: u64,
     pub(super) duplicated: u64,
     /// Records that compaction or a deletion has removed.
     #[serde(default)]
     pub(super) removed: u64,
-    /// The offsets that its final reads passed while these were only in remote storage.
-    #[serde(default)]
-    pub(super) remote_reads: u64,
+    /// What releases up to 0.6.0 stored instead of `promises`.
+    #[serde(flatten)]
+    pub(super) former: Option<Former>,
 }
 
 impl Outcome {
+    /// Whether its faults and records are part of the audit's effort.
+    pub(super) fn counts(&self) -> bool {
+        let has_kept = self.promises.iter().any(|(_, result)| result.is_kept());
+        self.inconclusive.is_none() || has_kept || !self.broken.is_empty()
+    }
+
     /// That of a run which had ended after so many milliseconds of its audit.
-    pub(super) fn of(
-        turn: &Turn,
-        (dir, history): (&RunDir, Option<&History>),
-        problem: Option<&str>,
-        at_ms: u64,
-    ) -> Outcome {
+    pub(super) fn of(turn: &Turn, dir: &RunDir, problem: Option<&str>, at_ms: u64) -> Outcome {
         let Ok(Some(report)) = dir.report::<Report>() else {
             return Outcome {
                 inconclusive: Some(problem.unwrap_or("it left no report").to_owned()),
@@ -92,27 +88,11 @@ impl Outcome {
             (Some(first), Some(second)) => strike.event.is_some() || second.start < first.end,
         };
         let struck = Vec::from_iter(turn.strikes.iter().filter(came).map(|(_, strike)| *strike));
-        let rule_of = |promise: Promise| {
-            let rule = report
-                .contract
-                .rules
-                .iter()
-                .find(|rule| rule.anomaly == promise.deciding_anomaly())?;
-            // A survey asks less of the cluster than the runs after it.
-            (!turn.is_survey
-                && turn.workload.tries(promise)
-                && rule.judgement != Judgement::Violation)
-                .then(|| (promise, rule.rule.clone()))
-        };
+        let stand_in = dir.header().ok().flatten().as_ref().and_then(StandIn::of);
+        let promises = results(turn, &report, stand_in.as_ref());
+        let findings = breaches(&dir.id().to_string(), &report, stand_in.as_ref(), at_ms);
         let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
-        let mut all = breaches(&dir.id().to_string(), &report, turn.workload, at_ms);
-        let remote =
-            history.filter(|_| turn.is_tiered).and_then(RemoteOffsets::of).unwrap_or_default();
-        for (breach, promises) in &mut all {
-            let is_remote = history
-                .is_some_and(|history| tiers::is_broken_by(breach, &report, history, &remote));
-            promises.extend(is_remote.then_some(Promise::TieredStorage));
-        }
+        let is_own_damage = findings.iter().all(|one| !one.is_of_stand_in);
         let logged = report.findings.iter().filter(|one| one.anomaly == BROKER_EXCEPTION.name);
         Outcome {
             took_ms: 0,
@@ -127,17 +107,36 @@ impl Outcome {
                 as u64,
             struck,
             longest_gap_ms: report.availability.longest_gap_ms,
-            findings: all.iter().map(|(one, _)| one.clone()).collect(),
-            broken: by_promise(&report, &all),
+            broken: by_promise(&report, &promises, &findings),
+            promises,
+            findings,
             exceptions: Some(logged.map(|one| one.signature.clone()).collect()),
-            unexercised: unexercised(history, &report),
-            unpromised: Promise::ALL.into_iter().filter_map(rule_of).collect(),
-            lost: fates.lost,
-            duplicated: if turn.is_survey { 0 } else { fates.duplicated },
+            lost: if is_own_damage { fates.lost } else { 0 },
+            duplicated: if is_own_damage && !turn.is_survey { fates.duplicated } else { 0 },
             removed: fates.removed,
-            remote_reads: history.map_or(0, |history| tiers::reads(history, &remote)),
+            former: None,
         }
     }
+}
+
+/// The results of a run, as far as they are about what the audit tests.
+fn results(turn: &Turn, report: &Report, stand_in: Option<&StandIn>) -> Results {
+    let own =
+        stand_in.map_or_else(|| report.promises.clone(), |one| one.results_of_library(report));
+    let unfinished = unfinished_upgrade(report);
+    Results::new(|promise| match (&own[promise], &unfinished) {
+        (broken, _) if broken.is_broken() => broken.clone(),
+        // A survey asks less of the cluster than the runs after it.
+        _ if turn.is_survey => PromiseResult::default(),
+        (kept, Some(why)) if kept.is_kept() => PromiseResult::not_tested(Lack::Undecided, why),
+        (result, _) => result.clone(),
+    })
+}
+
+/// The results of the run in this directory, if it has a report.
+pub(super) fn results_in(turn: &Turn, dir: &RunDir) -> Option<Results> {
+    let stand_in = dir.header().ok().flatten().as_ref().and_then(StandIn::of);
+    Some(results(turn, &dir.report::<Report>().ok()??, stand_in.as_ref()))
 }
 
 /// The scorecard is about an upgrade, so a run counts only if there was one.
@@ -156,12 +155,16 @@ fn unfinished_upgrade(report: &Report) -> Option<String> {
 }
 
 /// The first of these findings that broke each promise. Under durability its harm is what it lost, whatever else it did.
-fn by_promise(report: &Report, all: &[(Breach, Vec<Promise>)]) -> BTreeMap<Promise, Breach> {
-    let each = all
-        .iter()
-        .rev()
-        .flat_map(|(one, promises)| promises.iter().map(|promise| (*promise, one.clone())));
-    let mut broken = BTreeMap::from_iter(each);
+pub(super) fn by_promise(
+    report: &Report,
+    results: &Results,
+    all: &[Breach],
+) -> BTreeMap<Promise, Breach> {
+    let mut broken = BTreeMap::<Promise, Breach>::new();
+    for breach in all.iter().rev() {
+        let promises = results.broken_by(breach.signature.as_deref().unwrap_or_default());
+        broken.extend(promises.map(|promise| (promise, breach.clone())));
+    }
     if let Some(breach) = broken.get_mut(&Promise::Durability)
         && let Some(finding) =
             report.findings.iter().find(|one| Some(&one.signature) == breach.signature.as_ref())
@@ -190,27 +193,19 @@ pub(super) fn faults_of<'a>(outcomes: impl Iterator<Item = &'a Outcome>) -> Vec<
     all.filter(|(id, _)| id.is_none_or(|id| known.insert(id))).map(|(_, kind)| kind).collect()
 }
 
-fn unexercised(history: Option<&History>, report: &Report) -> Vec<Promise> {
-    let exercised =
-        history.map(|history| perjury_checker::exercised(report, history)).unwrap_or_default();
-    Promise::ALL
-        .into_iter()
-        .filter(|promise| !exercised.contains(&promise.deciding_anomaly()))
-        .collect()
-}
-
-/// The findings of a run that broke promises, each with those: the worst first, and new ones before those of published bugs.
+/// The findings of a run that broke promises: the worst first, and new ones before those of published bugs.
 pub(super) fn breaches(
     run: &str,
     report: &Report,
-    workload: Workload,
+    stand_in: Option<&StandIn>,
     at_ms: u64,
-) -> Vec<(Breach, Vec<Promise>)> {
+) -> Vec<Breach> {
+    let of_stand_in = stand_in.map(|one| one.findings(report)).unwrap_or_default();
     let broken = report.findings.iter().filter(|one| one.judgement == Judgement::Violation);
     let mut all = Vec::from_iter(broken.filter_map(|finding| {
         let cases = harm::cases(report, finding, &finding.anomaly)?;
         let (published, at_fault) = (harm::published(finding), finding.at_fault.as_ref());
-        let breach = Breach {
+        Some(Breach {
             run: run.to_owned(),
             anomaly: finding.anomaly.clone(),
             title: cases.title.clone(),
@@ -230,86 +225,50 @@ pub(super) fn breaches(
             party: at_fault.and_then(|one| Some(one.party?.as_str().to_owned())),
             at_fault: at_fault.map(|one| one.to_string()),
             published: published.map(|bug| bug.to_string()),
+            is_of_stand_in: of_stand_in.contains(&finding.signature.as_str()),
             found_after_ms: Some(at_ms),
             repetition: None,
-        };
-        Some((breach, promises(report, finding, workload)))
+        })
     }));
-    all.sort_by_key(|(one, _)| one.published.is_some());
+    all.sort_by_key(|one| one.published.is_some());
     all
-}
-
-/// The promises that a finding broke. A record that is gone also leaves a gap and a lower end offset, which break no further one.
-fn promises(report: &Report, finding: &Finding, workload: Workload) -> Vec<Promise> {
-    let harm = finding.harm.clone().unwrap_or_default();
-    let own = if harm.groups_stuck > 0 {
-        Some(Promise::CommittedOffsets)
-    } else if harm.records_hidden > 0 && harm.records_lost == 0 {
-        Some(Promise::AtomicTransactions)
-    } else {
-        broken_by(&finding.anomaly, workload)
-    };
-    let violations =
-        report.violations().filter(|(name, _)| finding.explains.iter().any(|own| own == name));
-    let consequences = violations.filter_map(|(name, _)| broken_by(name, workload)).filter(
-        |promise| match promise {
-            Promise::Order | Promise::Offsets => false,
-            Promise::Durability => harm.records_lost > 0,
-            Promise::NoDuplicates => harm.records_duplicated > 0,
-            _ => true,
-        },
-    );
-    consequences
-        .chain(own)
-        .chain(
-            (harm.partial_transactions + harm.records_hidden > 0)
-                .then_some(Promise::AtomicTransactions),
-        )
-        .collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::tests::{breaches_in, recording};
+    use crate::audit::tests::{recording, report_of};
     use Promise::{
         AtomicTransactions, CommittedOffsets, Compaction, Durability, ExactlyOnce, Isolation,
     };
     use std::collections::BTreeSet;
 
+    fn broken_in(name: &str) -> BTreeMap<Promise, Breach> {
+        let report = report_of(&recording(name));
+        let all = breaches("a/1", &report, None, 0);
+        assert!(all.iter().all(|one| one.published.is_some()), "{all:?}");
+        by_promise(&report, &report.promises, &all)
+    }
+
     #[test]
     fn the_row_of_durability_counts_lost_records_and_none_that_are_hidden_as_aborted() {
-        let harm_to_durability = |name: &str, workload| {
-            let text = String::from_iter(recording(name).iter().map(|row| format!("{row}\n")));
-            let history = perjury_history::formats::read_any(text.as_bytes(), "h.jsonl", None);
-            let report = perjury_run::CheckConfig::default().check(&history.unwrap());
-            by_promise(&report, &breaches("a/1", &report, workload, 0)).remove(&Durability)?.harm
-        };
-        let lost = harm_to_durability("k36-queue", Workload::Queue);
+        let harm_to_durability = |name: &str| broken_in(name).remove(&Durability)?.harm;
+        let lost = harm_to_durability("k36-queue");
         assert_eq!(lost.as_deref(), Some("370 acknowledged records lost"));
-        assert_eq!(harm_to_durability("k36-txn", Workload::Txn), None);
+        assert_eq!(harm_to_durability("k36-txn"), None);
     }
 
     #[test]
     fn the_bugs_of_apache_kafka_break_their_own_promises() {
-        for (name, workload, broken) in [
-            ("k36-queue", Workload::Queue, &[Durability][..]),
-            ("k36-txn", Workload::Txn, &[AtomicTransactions, Isolation, CommittedOffsets]),
-            ("k44-txn", Workload::Txn, &[AtomicTransactions, Isolation]),
-            (
-                "k44-exactly-once",
-                Workload::ExactlyOnce,
-                &[AtomicTransactions, Isolation, ExactlyOnce],
-            ),
-            ("aborted-tombstone-committed", Workload::Compacted, &[Compaction]),
+        for (name, broken) in [
+            ("k36-queue", &[Durability][..]),
+            ("k36-txn", &[AtomicTransactions, Isolation, CommittedOffsets]),
+            ("k44-txn", &[AtomicTransactions, Isolation]),
+            ("k44-exactly-once", &[AtomicTransactions, Isolation, ExactlyOnce]),
+            ("aborted-tombstone-committed", &[Compaction]),
         ] {
-            let all = breaches_in(&recording(name), workload);
-            assert!(all.iter().all(|(one, _)| one.published.is_some()), "{all:?}");
-            assert_eq!(
-                BTreeSet::from_iter(all.iter().flat_map(|(_, promises)| promises)),
-                broken.iter().collect(),
-                "{name}"
-            );
+            let found = BTreeSet::from_iter(broken_in(name).into_keys());
+            assert_eq!(found, BTreeSet::from_iter(broken.iter().copied()), "{name}");
         }
     }
 }

@@ -30,6 +30,13 @@ impl Audit {
         Some(AuditTurn { took_ms: turn.outcome.take()?.took_ms, turn })
     }
 
+    /// Whether a run has findings, and all of them are of librdkafka in place of the audited library.
+    pub(crate) fn only_stand_in_failed(&self, run: usize) -> bool {
+        let outcome = self.turns.get(run).and_then(|turn| turn.outcome.as_ref());
+        let findings = outcome.map(|one| one.findings.as_slice()).unwrap_or_default();
+        !findings.is_empty() && findings.iter().all(|one| one.is_of_stand_in)
+    }
+
     /// This audit without the private text of its plans, to be sent to a server.
     #[must_use]
     pub fn without_private_text(&self) -> Audit {

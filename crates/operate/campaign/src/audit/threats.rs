@@ -4,6 +4,7 @@ use super::Audit;
 use super::outcome::Outcome;
 use super::strike::{State, Strike};
 use perjury_history::Acks;
+use perjury_report::promise::PromiseResult;
 use perjury_run::{Promise, RunPlan};
 use perjury_worker::plan::{ApiKey, FaultType, Target, Trigger, Workload};
 
@@ -84,12 +85,13 @@ pub(super) enum Threat {
     PowerLoss,
     /// The log cleaner removes records.
     Cleaning,
-    /// Records are read that their leader has only in remote storage.
-    RemoteRead,
     StoreOutage,
 }
 
 impl Threat {
+    /// Without KIP-890, Kafka's protocol does not promise that transactions survive it.
+    pub(super) const LATE_END: Threat = Threat::Late(ApiKey::EndTxn);
+
     /// The threats to a promise, without faults of requests that the audited library does not send.
     pub(super) fn to(promise: Promise, audit: &Audit) -> Vec<Threat> {
         let is_met = |threat: &Threat| match threat {
@@ -121,7 +123,7 @@ impl Threat {
     fn of_clusters(promise: Promise, audit: &Audit) -> &'static [Threat] {
         use Threat::{
             Cleaning, CoordinatorCrash, Crash, CrashBeforeAnswer, CrashOfAll, Late, LostAnswer,
-            Outage, PausedLeader, PowerLoss, RemoteRead, StoreOutage,
+            Outage, PausedLeader, PowerLoss, StoreOutage,
         };
         match promise {
             Promise::Durability if audit.bases.iter().any(tolerates_power_loss) => {
@@ -129,15 +131,15 @@ impl Threat {
             }
             Promise::Durability if claims_to_flush(audit) => &[Crash, CrashOfAll],
             Promise::Offsets if can_depose(audit) => &[Crash, PausedLeader],
-            Promise::TieredStorage if can_cut_off_store(audit) => &[RemoteRead, Crash, StoreOutage],
-            Promise::TieredStorage => &[RemoteRead, Crash],
+            Promise::TieredStorage if can_cut_off_store(audit) => &[Crash, StoreOutage],
             Promise::Compaction => &[Crash, Cleaning],
             Promise::Durability
             | Promise::Offsets
             | Promise::Deletion
             | Promise::Recovery
             | Promise::RecoveryTime
-            | Promise::StableBrokers => &[Crash],
+            | Promise::StableBrokers
+            | Promise::TieredStorage => &[Crash],
             Promise::ValidResponses | Promise::CorrectAnswers => &[],
             Promise::CommittedOffsets => &[CoordinatorCrash],
             Promise::NoDuplicates => {
@@ -161,11 +163,8 @@ impl Threat {
             .promises()
             .filter(|promise| workload.tries(*promise) && !audit.is_settled(*promise))
         {
-            let runs = || {
-                audit.outcomes().filter(|(turn, one)| {
-                    turn.workload.tries(promise) && one.inconclusive.is_none()
-                })
-            };
+            let is_done =
+                |threat: Threat| audit.outcomes().any(|(_, one)| threat.is_done_in(one, promise));
             for threat in Threat::to(promise, audit) {
                 let is_own = match threat {
                     Threat::LostAnswer(api) | Threat::Late(api) => {
@@ -180,7 +179,7 @@ impl Threat {
                     }
                     _ => true,
                 };
-                if is_own && !all.contains(&threat) && !runs().any(|(_, one)| threat.came_in(one)) {
+                if is_own && !all.contains(&threat) && !is_done(threat) {
                     all.push(threat);
                 }
             }
@@ -191,7 +190,7 @@ impl Threat {
     /// The strike that brings it about, unless any kill does, or none is needed.
     pub(super) fn strike(self) -> Option<Strike> {
         Some(match self {
-            Threat::Crash | Threat::Outage | Threat::Cleaning | Threat::RemoteRead => return None,
+            Threat::Crash | Threat::Outage | Threat::Cleaning => return None,
             Threat::StoreOutage => Strike::plain(FaultType::StoreOutage, Target::Leader),
             Threat::CrashBeforeAnswer => Strike {
                 event: Some(Trigger::LostAck),
@@ -218,6 +217,16 @@ impl Threat {
         })
     }
 
+    /// Whether a run has shown that this promise holds under it, or that it cannot be demanded.
+    pub(super) fn is_done_in(self, outcome: &Outcome, promise: Promise) -> bool {
+        self.came_in(outcome)
+            && match outcome.promises[promise] {
+                PromiseResult::Kept { .. } => true,
+                PromiseResult::NotPromised { .. } => self == Threat::LATE_END,
+                _ => false,
+            }
+    }
+
     /// Whether a run witnessed it.
     pub(super) fn came_in(self, outcome: &Outcome) -> bool {
         let hit = |kind: FaultType, api| {
@@ -240,7 +249,6 @@ impl Threat {
             Threat::PausedLeader | Threat::LastingCrash(_) | Threat::SlowNetwork => {
                 outcome.struck.iter().any(|one| Some(*one) == self.strike())
             }
-            Threat::RemoteRead => outcome.remote_reads > 0,
             Threat::StoreOutage => {
                 outcome.faults.iter().any(|kind| kind == FaultType::StoreOutage.as_str())
             }
@@ -263,7 +271,6 @@ impl std::fmt::Display for Threat {
             Threat::Outage => f.write_str("a broker outage"),
             Threat::PowerLoss => f.write_str("a power loss of the last in-sync replica"),
             Threat::PausedLeader => f.write_str("a paused leader"),
-            Threat::RemoteRead => f.write_str("reads of remote segments"),
             Threat::StoreOutage => f.write_str("an outage of the remote storage"),
             Threat::Cleaning => f.write_str("log cleaning"),
             Threat::LostAnswer(api) => write!(f, "a lost {api:?} response"),

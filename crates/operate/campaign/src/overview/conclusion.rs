@@ -38,9 +38,9 @@ pub(super) fn of(campaign: &Campaign, facts: &Facts, ledger: &LedgerSum) -> (Str
     };
     let mut made = campaign.runs.iter().filter_map(|run| run.run.as_ref()).peekable();
     let none_started = made.peek().is_some()
-        && made.all(|id| facts.get(id).is_some_and(|run| run.could_not_start));
+        && made.all(|id| facts.get(id).is_some_and(|run| run.record.problem.is_some()));
     let mut text = match (invalid, valid) {
-        (0, 0) if is_over && none_started => "No run could start".to_owned(),
+        (0, 0) if is_over && none_started => "No run could start, so nothing was tested".to_owned(),
         (0, 0) if is_over => "No run was conclusive".to_owned(),
         (0, 0) => "No run has been conclusive yet".to_owned(),
         (0, _) => format!("No promise was broken in {}", counted(valid, "run")),
@@ -86,8 +86,7 @@ pub(super) fn of(campaign: &Campaign, facts: &Facts, ledger: &LedgerSum) -> (Str
 /// The findings of the invalid runs, and their setting if they share one that other runs lack.
 fn broken(campaign: &Campaign, facts: &Facts) -> String {
     let invalid = || campaign.runs.iter().filter(|r| r.verdict.as_deref() == Some("invalid"));
-    let names: BTreeSet<&str> =
-        invalid().flat_map(|run| findings(run, facts)).map(String::as_str).collect();
+    let names: BTreeSet<&str> = invalid().flat_map(|run| findings(run, facts)).collect();
     let named = names.iter().take(NAMED_MAX).copied().collect::<Vec<_>>().join(", ");
     let mut text = match names.len() {
         0 => String::new(),

@@ -16,7 +16,7 @@ impl Overview {
                 let counts = cell.ledger.map(|of| {
                     [of.acknowledged, of.lost, of.duplicated].map(|count| count.to_string())
                 });
-                let [verdict, finding, id] = [&run.verdict, &cell.finding, &run.run]
+                let [verdict, finding, id] = [&cell.verdict_in_words, &cell.finding, &run.run]
                     .map(|said| text(said.as_deref().unwrap_or_default()));
                 let (name, counts) = (text(&setting.name), counts.unwrap_or_default().join(" | "));
                 all += &format!(

@@ -339,10 +339,13 @@ fn arrived(campaign: &Campaign, shard: u32) -> impl Iterator<Item = &CampaignRun
     campaign.runs.iter().filter(|run| run.state != RunState::Running).filter(is_own)
 }
 
-fn verdict_of(run: &CampaignRun) -> Verdict {
+fn verdict_of(campaign: &Campaign, run: &CampaignRun) -> Verdict {
+    let audit = campaign.search.audit.as_deref();
     match run.verdict.as_deref() {
         Some("valid") => Verdict::Valid,
-        Some("invalid") => Verdict::Invalid,
+        Some("invalid") if audit.is_none_or(|it| !it.only_stand_in_failed(run.index)) => {
+            Verdict::Invalid
+        }
         _ => Verdict::Unknown,
     }
 }
@@ -365,7 +368,7 @@ fn receipt(campaign: &Campaign, shard: u32) -> ShardReceipt {
             .shards
             .as_ref()
             .is_some_and(|shards| shards.finished.contains(&shard)),
-        verdict: worst(campaign, runs.map(verdict_of)),
+        verdict: worst(campaign, runs.map(|run| verdict_of(campaign, run))),
         verdict_of_new: None,
     }
 }

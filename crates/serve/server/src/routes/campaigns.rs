@@ -87,6 +87,9 @@ struct ListedCampaign {
     audit: bool,
     /// The verdict of an audit so far.
     verdict: Option<String>,
+    /// The same for a reader, such as `valid, with loss`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdict_in_words: Option<String>,
 }
 
 /// One page of the list of campaigns.
@@ -154,12 +157,14 @@ pub(crate) async fn list(
             filter_campaign(campaign, campaigns.store());
             let (mut conclusion, tone) = Overview::conclude(campaign, &index)?;
             filter_conclusion(&mut conclusion, campaign, Audience::Team);
+            let card = Scorecard::of(campaign);
             Ok(ListedCampaign {
                 summary: CampaignSummary::of(campaign),
                 conclusion,
                 tone,
                 audit: campaign.search.audit.is_some(),
-                verdict: Scorecard::of(campaign).map(|card| card.verdict.to_string()),
+                verdict: card.as_ref().map(|card| card.verdict.to_string()),
+                verdict_in_words: card.map(|card| card.verdict_in_words),
             })
         };
         let items = all.iter_mut().skip(offset).take(limit).map(line).collect::<Result<_, _>>()?;

@@ -174,6 +174,9 @@ struct Point {
     id: String,
     started: Option<String>,
     verdict: Option<String>,
+    /// The same for a reader, such as `valid, with loss`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdict_in_words: Option<String>,
     /// Whether the run was deleted; a record of it still counts.
     gone: bool,
     /// Its acknowledged records by their fate.
@@ -215,6 +218,8 @@ impl From<Trend> for TrendAnswer {
         let points = trend.points.into_iter().map(|p| Point {
             id: p.id,
             started: started(p.started_ms),
+            verdict_in_words: (p.verdict != "none")
+                .then(|| perjury_store::verdict_in_words(&p.verdict, p.ledger)),
             verdict: Some(p.verdict).filter(|v| v != "none"),
             gone: p.is_gone,
             ledger: p.ledger,

@@ -2,6 +2,7 @@ use super::*;
 use crate::campaign::CampaignState;
 use parking_lot::Mutex;
 use perjury_history::{FaultType, Maintenance};
+use perjury_report::promise::{Damage, Lack, Results};
 use perjury_run::{Author, Clusters, Promise};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -59,7 +60,9 @@ fn play(
                 took_ms: if at == open.start { turn.planned_ms + 3_000 } else { 0 },
                 operations: 1,
                 removed: 1,
-                remote_reads: 1,
+                promises: Results::new(|promise| {
+                    PromiseResult::held(promise, turn.tries(promise).into())
+                }),
                 faults: schedule.iter().map(|fault| fault.f.to_string()).collect(),
                 fault_ids: schedule
                     .iter()
@@ -69,12 +72,27 @@ fn play(
                 ..Outcome::default()
             };
             show(turn.workload, &mut outcome);
+            if let Some(why) = &outcome.inconclusive {
+                outcome.promises =
+                    Results::new(|_| PromiseResult::not_tested(Lack::Undecided, why));
+            }
             turn.outcome = Some(outcome);
         }
         let round = audit.next(&plans);
         plans.extend(round.into_iter().map(|run| run.plan));
     }
     (audit, plans)
+}
+
+/// Gives one promise another result.
+fn set(outcome: &mut Outcome, promise: Promise, result: &PromiseResult) {
+    let own = &outcome.promises;
+    outcome.promises =
+        Results::new(|one| (if one == promise { result } else { &own[one] }).clone());
+}
+
+fn not_promised(setting: &str, allowed: Damage) -> PromiseResult {
+    PromiseResult::NotPromised { settings: vec![setting.into()], allowed }
 }
 
 fn played(
@@ -103,6 +121,7 @@ mod exploration;
 mod production;
 mod sequences;
 mod stored;
+mod sums;
 
 fn finished(audit: Audit) -> Campaign {
     let mut campaign = Campaign::new("a", &[], chrono::DateTime::UNIX_EPOCH);
@@ -254,7 +273,10 @@ fn a_promise_is_kept_only_by_conclusive_runs_with_faults() {
     let (audit, plans) = played("", 1, &lacking, |workload, outcome| match workload {
         Workload::Compacted => outcome.faults.clear(),
         Workload::Group => outcome.inconclusive = Some("too few rebalances".into()),
-        Workload::Queue => outcome.duplicated = 2,
+        Workload::Queue => {
+            let allowed = Damage { duplicated: 2, ..Damage::default() };
+            set(outcome, Promise::NoDuplicates, &not_promised("enable.idempotence=false", allowed));
+        }
         _ => {}
     });
     assert!(plans.iter().all(|plan| plan.worker.workload != Workload::Fencing));
@@ -373,29 +395,26 @@ pub(super) fn recording(name: &str) -> Vec<serde_json::Value> {
     rows.unwrap().lines().map(|row| row.parse().unwrap()).collect()
 }
 
-pub(super) fn breaches_in(
-    rows: &[serde_json::Value],
-    workload: Workload,
-) -> Vec<(Breach, Vec<Promise>)> {
+pub(super) fn report_of(rows: &[serde_json::Value]) -> perjury_checker::Report {
     let text = String::from_iter(rows.iter().map(|row| format!("{row}\n")));
     let history = perjury_history::formats::read_any(text.as_bytes(), "h.jsonl", None).unwrap();
-    super::outcome::breaches(
-        "a/1",
-        &perjury_run::CheckConfig::default().check(&history),
-        workload,
-        0,
-    )
+    perjury_run::CheckConfig::default().check(&history)
+}
+
+fn breaches_in(rows: &[serde_json::Value]) -> Vec<Breach> {
+    outcome::breaches("a/1", &report_of(rows), None, 0)
 }
 
 #[test]
 fn a_published_bug_can_be_accepted_and_hides_no_new_one() {
     use perjury_checker::Verdict::{Invalid, Valid};
     let card = |rows: &[serde_json::Value]| {
-        let all = breaches_in(rows, Workload::Txn);
+        let report = report_of(rows);
+        let all = outcome::breaches("a/1", &report, None, 0);
+        let broken = outcome::by_promise(&report, &report.promises, &all);
         let show = |workload, outcome: &mut Outcome| {
-            for (breach, promises) in all.iter().filter(|_| workload == Workload::Txn) {
-                outcome.findings.push(breach.clone());
-                outcome.broken.extend(promises.iter().map(|promise| (*promise, breach.clone())));
+            if workload == Workload::Txn {
+                (outcome.findings, outcome.broken) = (all.clone(), broken.clone());
             }
         };
         scorecard(played("", 1, &survey(), show).0)
@@ -413,16 +432,6 @@ fn a_published_bug_can_be_accepted_and_hides_no_new_one() {
         }
     }
     assert_eq!(card(&rows).verdict_without_published, Invalid);
-}
-
-#[test]
-fn a_promise_that_no_operation_exercised_is_not_kept() {
-    let idle = |_, outcome: &mut Outcome| outcome.unexercised = vec![Promise::Fencing];
-    let card = scorecard(played("", 1, &survey(), idle).0);
-    assert_eq!(
-        [Promise::Fencing, Promise::Order].map(|one| standing(&card, one)),
-        [Standing::NotTested, Standing::Kept]
-    );
 }
 
 fn finding(cause: &str) -> Breach {

@@ -68,12 +68,12 @@ fn later_rounds_of_groups_and_transactions_end_with_a_move_of_the_coordinators()
 #[test]
 fn a_log_whose_leaders_keep_changing_is_not_called_unreadable() {
     let mut rows = recording("unexplained/leaders-keep-changing");
-    assert!(breaches_in(&rows, Workload::ExactlyOnce).is_empty());
+    assert!(breaches_in(&rows).is_empty());
     // Without the rows of the elections, the same wait convicts.
     for row in rows.iter_mut().filter(|row| row["f"] == "leader" || row["f"] == "replica") {
         row["value"]["topic"] = "another".into();
     }
-    assert_eq!(breaches_in(&rows, Workload::ExactlyOnce)[0].0.anomaly, "unreadable-log");
+    assert_eq!(breaches_in(&rows)[0].anomaly, "unreadable-log");
 }
 
 #[test]
@@ -82,7 +82,10 @@ fn tiered_storage_is_kept_only_after_a_remote_read_and_an_outage_of_the_store() 
         let (audit, _) = played(&format!("{KAFKA}\ntiered_storage = true"), 1, &survey(), show);
         standing(&scorecard(audit), Promise::TieredStorage)
     };
-    assert_eq!(standing_after(|_, outcome| outcome.remote_reads = 0), Standing::NotTested);
+    let unread = standing_after(|_, outcome| {
+        set(outcome, Promise::TieredStorage, &PromiseResult::held(Promise::TieredStorage, 0));
+    });
+    assert_eq!(unread, Standing::NotTested);
     let spared = standing_after(|_, outcome| {
         outcome.faults.retain(|kind| kind != "store-outage");
         outcome.fault_ids.clear();

@@ -47,6 +47,17 @@ fn an_audit_of_a_broker_starts_with_one_run_of_it_on_one_node() {
     );
 }
 
+/// As after a crash of the broker, or if it refused nearly every step.
+#[test]
+fn steps_alone_do_not_keep_the_promise() {
+    let result = PromiseResult::not_tested(Lack::Undecided, "The broker crashed.");
+    let (audit, _) = whole("", &survey(), |_, outcome| {
+        outcome.operations = 601;
+        set(outcome, Promise::CorrectAnswers, &result);
+    });
+    assert_eq!(standing(&scorecard(audit), Promise::CorrectAnswers), Standing::NotTested);
+}
+
 #[test]
 fn an_audit_that_is_narrowed_has_neither_the_run_nor_the_promise() {
     for settings in ["workload = 'queue'", "client = 'java'"] {

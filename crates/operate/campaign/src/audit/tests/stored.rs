@@ -18,6 +18,12 @@ fn stored(done: bool, fields: &Value) -> (tempfile::TempDir, CampaignStore, Stri
     let campaign = campaigns.insert(campaign, "", &[]).unwrap();
     let mut file = json!(campaign);
     file["audit"].as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+    // Releases up to 0.6.0 stored no results.
+    let turns = file["audit"]["rounds"].as_array_mut().unwrap().iter_mut();
+    for outcome in turns.map(|turn| &mut turn["outcome"]).filter(|_| *fields != json!({})) {
+        outcome.as_object_mut().unwrap().shift_remove("promises");
+        outcome["unpromised"] = json!({});
+    }
     write_json(&campaigns.path(&campaign.id).unwrap().join("campaign.json"), &file).unwrap();
     (root, campaigns, campaign.id)
 }
@@ -59,6 +65,8 @@ fn an_audit_of_an_earlier_release_is_judged_by_what_it_set_out_to_try() {
     let held = "It held under a killed broker.".to_owned();
     assert_eq!(remark(&later, Promise::Durability), Some(Some(held)));
     assert_eq!(remark(&later, Promise::Recovery), None);
+    assert_eq!(standing(&later, Promise::Durability), Standing::Kept);
+    assert!(later.rows.iter().all(|row| row.occasions.is_none()));
 
     let unfinished = migrated(false, json!({"has_strikes": true}));
     assert_eq!(standing(&unfinished, Promise::Recovery), Standing::NotTested);
