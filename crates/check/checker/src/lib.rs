@@ -70,7 +70,8 @@
 mod causes;
 mod check;
 mod cold;
-mod details;
+mod conclusion;
+mod examples;
 mod exercised;
 mod facts;
 mod general;
@@ -78,6 +79,7 @@ pub mod graph;
 mod guesses;
 mod judged;
 mod judgement;
+mod listed;
 mod names;
 mod observations;
 mod options;
@@ -86,6 +88,7 @@ mod rules;
 mod shrink;
 mod specified;
 mod stream;
+mod subject;
 
 use perjury_report::{catalogue, phrases, words};
 

@@ -1,15 +1,17 @@
 //! Leader responses that omit data the leader has, or claim more than it did.
 
-use super::case::{CaseToExplain, Lookup, Record};
+use super::case::CaseToExplain;
 use super::chain::{self, did};
+use super::loss;
 use super::loss::Placed;
-use super::provers::PossibleCause;
-use super::{Proof, loss, slots};
+use super::proof::{PossibleCause, Proof};
+use super::records::slots;
 use crate::cold::Gather;
 use crate::facts::Context;
 use crate::finding::Step;
 use crate::names::cause;
 use crate::observations::Op;
+use crate::rules::description::{Lookup, Record};
 use crate::rules::observe::Observations;
 use crate::words::duration;
 use perjury_model::groups::Assignment;

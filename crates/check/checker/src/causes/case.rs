@@ -1,50 +1,29 @@
-//! A case as the provers see it. This is the only place where the search for causes reads an example.
+//! A case as the provers see it.  Beside what its rule states, it has what the model knows of that.
 
 use super::chain;
-use super::search::Sought;
-use crate::details;
+
 use crate::facts::Context;
-use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::Link;
-use crate::observations::{FIGURES, LEADER_EPOCH, Op, writes_count};
-use crate::report::Example;
-use crate::rules::Rule;
+use crate::judgement::judged::Judged;
+use crate::observations::LEADER_EPOCH;
+use crate::rules::description::{Description, Lookup, Particulars, Record};
+use crate::rules::{RULES, Rule};
 use perjury_history::{KeyId, Scalar};
 use perjury_model::log::PartitionLog;
 use perjury_model::stored::StoredRecord;
 use perjury_model::{Answer, Period};
 
-/// A case as its example shows it, with the anomaly that it belongs to.
-#[derive(Debug, Clone)]
-pub(super) struct SampledCase {
-    pub(super) sought: Sought,
-    pub(super) example: Example,
-}
-
-/// A record in the index.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Record {
-    pub(super) key: KeyId,
-    pub(super) slot: Slot,
-}
-
-/// A lookup by time.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Lookup {
-    /// The row of its answer. The read that refutes it may come later.
-    pub(super) row: usize,
-    /// The timestamp that it asked for.
-    pub(super) asked: Option<i64>,
-    /// The timestamp that the broker called the largest, if it asked for that.
-    pub(super) largest: Option<i64>,
-    /// The offset that it was told.
-    pub(super) told: Option<i64>,
+/// Whether the cases of an anomaly are about records. Cycles and impossible answers are about many operations at once.
+pub(super) fn is_about_records(judged: &Judged<'_>) -> bool {
+    RULES.iter().any(|rule| rule.entry.name == judged.name())
 }
 
 /// A case whose cause is sought.
 pub(super) struct CaseToExplain<'e> {
-    pub(super) rule: &'static Rule,
+    pub(super) rule: &'e Rule,
+    /// Whether its anomaly has violations. Then it is one of them.
+    pub(super) is_violation: bool,
     /// Its topic-partition.
     pub(super) partition: &'e str,
     /// The id of its topic-partition, if records were sent to that or read from it.
@@ -55,17 +34,17 @@ pub(super) struct CaseToExplain<'e> {
     pub(super) record: Option<Record>,
     /// The rows of its operations, in the order in which its sentence tells them.
     pub(super) rows: Vec<usize>,
-    /// The operation that the case begins with, such as the acknowledgement, the commit or the assignment that was not honoured.
+    /// The operation that was not honoured, such as an acknowledgement, a commit or an assignment.
     pub(super) promise: Option<usize>,
     /// The operation that shows the damage.
     pub(super) breach: Option<usize>,
-    /// The first of its operations that sent records.
+    /// The operation that sent its record.
     pub(super) send: Option<usize>,
     pub(super) lookup: Option<Lookup>,
     /// From the invocation of its first operation, or the send of its record, to the end of its last one.
     pub(super) period: Option<Period>,
     /// The offsets of a duplicate.
-    pub(super) copies: Vec<i64>,
+    pub(super) copies: &'e [i64],
     /// Whether it is about an offset with several values, and not about one of them.
     pub(super) is_about_offset: bool,
     /// Whether a leader epoch went back, and not an offset.
@@ -81,50 +60,66 @@ pub(super) struct CaseToExplain<'e> {
     pub(super) is_tombstone: bool,
     /// The topic-partition that the record was sent to, if it was read intact from this one.
     pub(super) meant_for: Option<&'e str>,
-    /// Only for the wording of its steps.
-    example: &'e Example,
+    /// All that its rule states.
+    pub(super) description: &'e Description,
 }
 
 impl<'e> CaseToExplain<'e> {
     pub(super) fn new(
         ctx: &Context<'_>,
-        SampledCase { sought, example }: &'e SampledCase,
-    ) -> Option<Self> {
-        let (history, rows) = (ctx.history, rows_of(ctx, example));
-        let (partition, record) =
-            (example.key.as_deref().unwrap_or_default(), record_of(ctx, example));
-        let key = example.key.as_deref().and_then(|name| ctx.key_named(name));
-        let at_offset = || ctx.index.key(key?).slot_at_offset(example.offset?);
-        let slot = record.map(|one| one.slot).or_else(at_offset);
+        judged: &'e Judged<'_>,
+        description: &'e Description,
+    ) -> Self {
+        let &Description {
+            offset, record, promise, breach, send, duration, ref particulars, ..
+        } = description;
+        let (history, name) = (ctx.history, description.partition.as_deref());
+        let rows = Vec::from_iter(
+            description.operations.iter().copied().filter(|row| *row < history.len()),
+        );
+        let key = name.and_then(|name| ctx.key_named(name));
+        let slot =
+            record.map(|one| one.slot).or_else(|| ctx.index.key(key?).slot_at_offset(offset?));
+        let key = record.map(|one| one.key).or(key);
         let sent = key.zip(slot).and_then(|(key, slot)| ctx.index.key(key).sent_at(slot));
         let first = rows.iter().map(|row| ctx.began(*row)).chain(sent).min();
         let last = rows.iter().copied().max().map(|last| last.max(sent.unwrap_or(last)));
         let times =
             first.and_then(|row| history.time(row)).zip(last.and_then(|row| history.time(row)));
-        Some(CaseToExplain {
-            rule: sought.rule()?,
-            partition,
+        CaseToExplain {
+            rule: &judged.rule,
+            is_violation: judged.is_violated(),
+            partition: name.unwrap_or_default(),
             key,
-            offset: example.offset,
-            value: example.value.as_ref(),
+            offset,
+            value: description.value.as_ref(),
             record,
-            promise: rows.first().copied(),
-            breach: rows.last().copied(),
-            send: rows.iter().copied().find(|row| writes_count(history.f(*row))),
-            lookup: lookup_of(ctx, example),
             rows,
+            promise,
+            breach,
+            send,
+            lookup: description.lookup(),
             period: times.map(|(from, to)| Period { from, to }),
-            copies: details::offsets(example).collect(),
-            is_about_offset: details::values(example).is_some(),
-            is_about_epoch: details::figure(example) == Some(FIGURES[LEADER_EPOCH]),
-            skipped: details::skipped(example),
-            group: details::group(example),
-            duration: details::ms(example).map(|ms| ms.saturating_mul(1_000_000)),
-            has_older_value: details::older_value(example).is_some(),
-            is_tombstone: details::is_tombstone(example),
-            meant_for: details::meant_for(example),
-            example,
-        })
+            copies: description.copies(),
+            is_about_offset: matches!(particulars, Particulars::Rivals(_)),
+            is_about_epoch: *particulars == Particulars::WentBack(LEADER_EPOCH),
+            skipped: match particulars {
+                Particulars::Jump { delta, .. } => u32::try_from(delta.saturating_sub(1)).ok(),
+                _ => None,
+            },
+            group: match particulars {
+                Particulars::StuckGroup(group) => Some(group),
+                _ => None,
+            },
+            duration,
+            has_older_value: description.older_value().is_some(),
+            is_tombstone: description.is_tombstone(),
+            meant_for: match particulars {
+                Particulars::MeantFor(other) => Some(other),
+                _ => None,
+            },
+            description,
+        }
     }
 
     /// The name of its anomaly.
@@ -132,9 +127,9 @@ impl<'e> CaseToExplain<'e> {
         self.rule.entry.name
     }
 
-    /// Its two operations, if it has exactly two: the promise and the breach.
+    /// The promise and the breach, if those are two operations and it has no other.
     pub(super) fn pair(&self) -> Option<[usize; 2]> {
-        self.rows[..].try_into().ok()
+        Some([self.promise?, self.breach?]).filter(|_| self.rows.len() == 2)
     }
 
     /// The versions of its topic-partition's log.
@@ -161,32 +156,11 @@ impl<'e> CaseToExplain<'e> {
 
     /// Its operations as steps of a chain.
     pub(super) fn steps(&self, ctx: &Context<'_>) -> Vec<Link> {
-        chain::of_example(ctx, self.example)
+        chain::of_operations(ctx, self.description)
     }
 
     /// Its operations as steps of a chain, each with what it did with the case's record.
     pub(super) fn steps_with_record(&self, ctx: &Context<'_>) -> Vec<Link> {
-        chain::of_case(ctx, self.example)
+        chain::of_case(ctx, self.description)
     }
-}
-
-fn rows_of(ctx: &Context<'_>, example: &Example) -> Vec<usize> {
-    let rows = example.ops.iter().filter_map(|op| usize::try_from(*op).ok());
-    rows.filter(|row| *row < ctx.history.len()).collect()
-}
-
-pub(super) fn record_of(ctx: &Context<'_>, example: &Example) -> Option<Record> {
-    let key = ctx.key_named(example.key.as_deref()?)?;
-    let value = ctx.history.value_id(example.value.as_ref()?)?;
-    Some(Record { key, slot: ctx.index.key(key).slot_of_record(example.offset, value)? })
-}
-
-pub(super) fn lookup_of(ctx: &Context<'_>, example: &Example) -> Option<Lookup> {
-    let mut rows = rows_of(ctx, example).into_iter();
-    Some(Lookup {
-        row: rows.rfind(|row| ctx.history.op(*row) == Op::OffsetsForTimes)?,
-        asked: details::asked(example),
-        largest: details::largest(example),
-        told: details::told(example),
-    })
 }

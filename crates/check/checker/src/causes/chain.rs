@@ -7,7 +7,7 @@ use crate::facts::index::Slot;
 use crate::finding::{Lane, Link, Span, Step};
 use crate::observations::FaultPhrases;
 use crate::observations::{Ends, FIGURES, LEADER_EPOCH, Op, is_client};
-use crate::report::Example;
+use crate::rules::description::Description;
 use crate::words;
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{F, KeyId, Kind, MopRef, Note, Process, ReplicaStep};
@@ -101,28 +101,28 @@ pub(super) fn did(
     operation(ctx, step, row, node, done, text)
 }
 
-/// The operations that prove an example, each with what it did.
-pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
-    rows(example).map(|row| of_row(ctx, example, row, None)).collect()
+/// The operations that prove a case, each with what it did.
+pub(super) fn of_operations(ctx: &Context<'_>, case: &Description) -> Vec<Link> {
+    rows(case).map(|row| of_row(ctx, case, row, None)).collect()
 }
 
-/// The links of an example's operations, each with what its operation did with the example's record.
-pub(super) fn of_case(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
-    let known = |row| with_record(ctx, example, row).or_else(|| with_start(ctx, example, row));
-    rows(example).map(|row| of_row(ctx, example, row, known(row))).collect()
+/// The links of a case's operations, each with what its operation did with the case's record.
+pub(super) fn of_case(ctx: &Context<'_>, case: &Description) -> Vec<Link> {
+    let known = |row| with_record(ctx, case, row).or_else(|| with_start(ctx, case, row));
+    rows(case).map(|row| of_row(ctx, case, row, known(row))).collect()
 }
 
-/// Where a member began after an assignment, if that was beyond the example's offset.
-fn with_start(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
-    let (name, offset) = (example.key.as_deref()?, example.offset?);
+/// Where a member began after an assignment, if that was beyond the case's offset.
+fn with_start(ctx: &Context<'_>, case: &Description, row: usize) -> Option<String> {
+    let (name, offset) = (case.partition.as_deref()?, case.offset?);
     let start = ctx.observed().starts.iter().find(|s| s.row == row && s.at.1 == name)?;
-    (example.value.is_some() && offset < start.offset)
+    (case.value.is_some() && offset < start.offset)
         .then(|| format!("began to read {name} at offset {}", start.offset))
 }
 
 pub(super) fn of_row(
     ctx: &Context<'_>,
-    example: &Example,
+    case: &Description,
     row: usize,
     known: Option<String>,
 ) -> Link {
@@ -132,7 +132,7 @@ pub(super) fn of_row(
     } else {
         Step::Acknowledged
     };
-    let name = example.key.as_deref().unwrap_or_default();
+    let name = case.partition.as_deref().unwrap_or_default();
     let plain = || {
         let done = match (done(ctx, row), ctx.history.op(row)) {
             (done, _) if done != NOTHING => done,
@@ -161,15 +161,15 @@ pub(super) fn of_row(
         row,
         None,
         known
-            .or_else(|| of_share_group(ctx, example, row))
+            .or_else(|| of_share_group(ctx, case, row))
             .or_else(|| observed(ctx, name, row))
             .unwrap_or_else(plain),
     )
 }
 
-/// What an operation of a share group did with the example's record.
-pub(super) fn of_share_group(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
-    let (name, offset) = (example.key.as_deref()?, example.offset?);
+/// What an operation of a share group did with the case's record.
+pub(super) fn of_share_group(ctx: &Context<'_>, case: &Description, row: usize) -> Option<String> {
+    let (name, offset) = (case.partition.as_deref()?, case.offset?);
     let partition = ctx.history.deliveries.partitions.get(name)?;
     if let Some((_, start)) = partition.starts.iter().find(|(at, _)| *at == row) {
         return Some(format!(
@@ -223,8 +223,8 @@ pub(super) fn figures(ends: &Ends) -> String {
     words::list(&Vec::from_iter(all.filter_map(|(name, at)| Some(format!("{name} {}", at?)))))
 }
 
-fn with_record(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
-    let (key, value) = (ctx.key_named(example.key.as_deref()?)?, example.value.as_ref()?);
+fn with_record(ctx: &Context<'_>, case: &Description, row: usize) -> Option<String> {
+    let (key, value) = (ctx.key_named(case.partition.as_deref()?)?, case.value.as_ref()?);
     let is_it = |of: KeyId, slot: Slot| of == key && ctx.value(ctx.index.key(key), slot) == *value;
     let (mut wrote, mut read) = (None, None);
     let placed = |of, slot, offset| is_it(of, slot).then(|| ctx.placed(of, slot, offset));
@@ -245,9 +245,9 @@ fn with_record(ctx: &Context<'_>, example: &Example, row: usize) -> Option<Strin
     })
 }
 
-/// The rows of an example that appear in a chain.
-fn rows(example: &Example) -> impl Iterator<Item = usize> {
-    example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).take(6)
+/// The rows of a case that appear in a chain.
+fn rows(case: &Description) -> impl Iterator<Item = usize> {
+    case.operations.iter().copied().take(6)
 }
 
 /// What an operation did, as a phrase: "sent 3 records to orders-0 and received offsets 20–31 of orders-2".
@@ -439,16 +439,6 @@ pub(super) fn about(ctx: &Context<'_>, key: Option<&str>, mut chain: Vec<Link>) 
         }
     }
     chain
-}
-
-/// Describes the fault next to an example for the example's topic-partition.
-pub(super) fn name_own_key(ctx: &Context<'_>, example: &mut Example) {
-    let fault = example.fault.and_then(|id| ctx.model.faults.with_id(id));
-    if let Some((fault, key)) = fault.zip(example.key.as_deref())
-        && let Some(own) = seen_from(ctx, key, fault)
-    {
-        example.sentence = example.sentence.replace(&fault.phrase(), &own.phrase());
-    }
 }
 
 /// Sorts the links by time, with each event once.

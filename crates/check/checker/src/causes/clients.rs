@@ -1,15 +1,15 @@
 //! Causes that lie in a client library.
 
-use super::Proof;
 use super::case::CaseToExplain;
 use super::chain::{self, did};
+use super::proof::Proof;
 use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach};
 use crate::facts::recovery::stalls;
 use crate::finding::{Link, Step};
 use crate::names::{self, cause};
 use crate::observations::{ClientCrash, says_batch_expired};
-use crate::report::Example;
+use crate::rules::description::Description;
 
 /// Proves that a record reached the wrong partition in the buffer of a batch that had expired.
 ///
@@ -55,7 +55,7 @@ pub(super) fn overwritten(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option
 }
 
 /// The stacks that the library had when it crashed, froze or was stuck, for a finding of this anomaly.
-pub(super) fn stacks(ctx: &Context<'_>, anomaly: &str, first: Option<&Example>) -> Vec<Link> {
+pub(super) fn stacks(ctx: &Context<'_>, anomaly: &str, first: Option<&Description>) -> Vec<Link> {
     let link = |row: usize, label: &str, text: &str, stack: String| Link {
         line: Some(stack),
         ..chain::operation(ctx, Step::Read, row, None, label.into(), text.into())
@@ -67,7 +67,7 @@ pub(super) fn stacks(ctx: &Context<'_>, anomaly: &str, first: Option<&Example>) 
         };
         return seen.crashes.iter().map(crashed).collect();
     }
-    let row = first.and_then(|example| usize::try_from(*example.ops.first()?).ok());
+    let row = first.and_then(|case| case.breach);
     let frozen = seen.freezes.iter().map(|one| (one.row, &one.stack));
     let early = seen.stalls.iter().map(|one| (one.row, &one.stall.stack));
     let late = stalls(ctx).filter(|one| Some(one.stall.task) == super::party::stuck_task(anomaly));

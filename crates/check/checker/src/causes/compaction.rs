@@ -1,8 +1,8 @@
 //! Why a compacted topic returned an older value of a key, or an aborted one.
 
 use super::case::CaseToExplain;
-use super::provers::PossibleCause;
-use super::{Proof, chain, loss};
+use super::proof::{PossibleCause, Proof};
+use super::{chain, loss};
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::reach::Damage;
@@ -45,7 +45,7 @@ fn was_compacted(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<bool> {
     let (offset, record) = (case.offset?, case.record?);
     // A record that was acknowledged after an election may well have been sent before it.
     let written = loss::first_seen(ctx, record.key, record.slot)?;
-    let has_rival = super::slots(ctx, case.key?, offset, None).len() > 1;
+    let has_rival = super::records::slots(ctx, case.key?, offset, None).len() > 1;
     let log = case.log(ctx)?;
     let is_cut = log.first_without(offset, written, i64::MAX).is_some();
     let has_diverged = log

@@ -6,17 +6,19 @@
 //! of both copies, these decide. But a producer is right to begin a new epoch once a broker has said that its log lacks the batch.
 //! Retries of a producer that is not idempotent can never be recognised.
 
-use super::case::{CaseToExplain, Record};
+use super::case::CaseToExplain;
 use super::chain::{self, elected, operation};
+use super::loss;
 use super::loss::Placed;
-use super::provers::PossibleCause;
-use super::{Proof, loss, slots};
+use super::proof::{PossibleCause, Proof};
+use super::records::slots;
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
 use crate::names::cause;
+use crate::rules::description::Record;
 use crate::rules::observe::Observations;
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::witness::Mismatch;
@@ -31,7 +33,7 @@ pub(super) fn prove(
     case: &CaseToExplain<'_>,
 ) -> Option<Proof> {
     let name = case.partition;
-    let (key, &[first, second, ..]) = (case.key?, &case.copies[..]) else { return None };
+    let (key, &[first, second, ..]) = (case.key?, case.copies) else { return None };
     let slot = slots(ctx, key, first, case.value).into_iter().next()?;
     // The copy that was acknowledged is the one that stayed.
     let mut either = [first, second];
@@ -225,7 +227,7 @@ pub(super) fn possibly_overtaken(
     ctx: &Context<'_>,
     case: &CaseToExplain<'_>,
 ) -> Option<PossibleCause> {
-    let (Record { key, slot }, &[first, second, ..]) = (case.record?, &case.copies[..]) else {
+    let (Record { key, slot }, &[first, second, ..]) = (case.record?, case.copies) else {
         return None;
     };
     let table = ctx.index.key(key);

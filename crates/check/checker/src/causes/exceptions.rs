@@ -2,23 +2,24 @@
 
 use crate::facts::Context;
 use crate::finding::{Finding, Link, Step};
-use crate::report::Report;
+use crate::judgement::judged::Judged;
 use crate::rules::broker_exception::{RULE, sentence, signature};
 use perjury_model::brokers::Exception;
 use std::collections::BTreeMap;
 
-pub(super) fn findings(ctx: &Context<'_>, report: &Report) -> Vec<Finding> {
-    let Some(anomaly) = report.anomalies.get(RULE.entry.name) else { return Vec::new() };
+pub(super) fn findings(ctx: &Context<'_>, anomalies: &[&Judged<'_>]) -> Vec<Finding> {
+    let Some(judged) = anomalies.iter().find(|one| one.name() == RULE.entry.name) else {
+        return Vec::new();
+    };
     let mut all = BTreeMap::<String, (&Exception, u64)>::new();
     for one in ctx.model.brokers.exceptions() {
         all.entry(signature(one)).or_insert((one, 0)).1 += 1;
     }
     let finding = |(signature, (first, count)): (String, (&Exception, u64))| Finding {
         signature,
-        count,
-        why: sentence(first),
+
         chain: vec![link(ctx, first)],
-        ..super::unproved(RULE.entry.name, anomaly)
+        ..Finding::new(judged.name(), judged.judgement(), count, sentence(first))
     };
     all.into_iter().map(finding).collect()
 }

@@ -8,9 +8,9 @@
 use super::case::CaseToExplain;
 use super::chain::{self, elected};
 use super::loss::{self, Placed};
-use super::provers::PossibleCause;
+use super::proof::{PossibleCause, Proof};
+use super::records::slots;
 use super::rollbacks::{self, OFFSETS};
-use super::{Proof, slots};
 use crate::catalogue::brief::Cause;
 use crate::facts::Context;
 use crate::facts::expiry::expired;

@@ -4,10 +4,9 @@
 //! leader if the response has its epoch, or if its predecessor was not running. It was not if the new leader had already reported a
 //! higher offset.
 
-use super::Proof;
 use super::case::CaseToExplain;
 use super::chain::{self, elected};
-use super::provers::PossibleCause;
+use super::proof::{PossibleCause, Proof};
 use crate::facts::Context;
 use crate::finding::{Link, Step};
 use crate::names::cause;

@@ -3,7 +3,8 @@
 
 use super::case::CaseToExplain;
 use super::chain::{self, cut, elected, operation};
-use super::{Proof, slots};
+use super::proof::Proof;
+use super::records::slots;
 use crate::catalogue::brief::Cause;
 use crate::facts::Context;
 use crate::facts::index::Slot;

@@ -7,10 +7,9 @@
 //!
 //! Where the history has the log, the marker in it has to agree with the cause. Otherwise what consumers received has to.
 
-use super::Proof;
 use super::case::CaseToExplain;
 use super::chain::did;
-use super::provers::PossibleCause;
+use super::proof::{PossibleCause, Proof};
 use super::rollbacks;
 use super::transactions::{LATE_END, delivery, inits, late_request};
 use crate::facts::Context;
@@ -125,7 +124,7 @@ impl<'c> Part<'c> {
     fn leaves_gaps(&self) -> bool {
         let table = self.ctx.index.key(self.key);
         let is_gap = |offset: i64| {
-            super::slots(self.ctx, self.key, offset, None)
+            super::records::slots(self.ctx, self.key, offset, None)
                 .into_iter()
                 .all(|slot| !table.was_polled(slot))
         };
@@ -376,7 +375,7 @@ pub(super) fn possibly_unfenced(
 /// records, or it led again and may have gone on with its earlier state.
 pub(super) fn not_fenced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof> {
     let why = "A producer kept writing after another one had taken over its transactional id: it was not fenced.";
-    let row = *case.rows.get(1).filter(|_| !follows_rollback(ctx, case))?;
+    let row = case.breach.filter(|_| !follows_rollback(ctx, case))?;
     let is_own = |init: &&Init| {
         Some(Process::Client(init.process)) == ctx.history.process(row) && init.invoked < row
     };
@@ -392,7 +391,7 @@ pub(super) fn not_fenced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
 
 /// The write of a producer that was replaced belongs to that cause if another such write proves it.
 pub(super) fn possibly_not_fenced(case: &CaseToExplain<'_>) -> Option<PossibleCause> {
-    let row = *case.rows.get(1)?;
+    let row = case.breach?;
     let reach = Damage::ALL.map(|damage| Reach::Transaction { damage, writer: row });
     Some(PossibleCause::new(cause::OLD_PRODUCER_ACCEPTED).reaching(reach).undermining())
 }
@@ -419,7 +418,7 @@ pub(super) fn missing(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pro
 /// The consumer that read past the case's record.
 fn passed(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Link> {
     let (name, offset) = (case.partition, case.offset?);
-    let (row, next) = super::read_after(ctx, case.key?, offset)?;
+    let (row, next) = super::records::read_after(ctx, case.key?, offset)?;
     let done = format!("read on to offset {next} of {name}, and never received offset {offset}");
     Some(did(ctx, Step::Read, row, None, done))
 }

@@ -1,57 +1,31 @@
 //! Applies the provers that a rule names to one of its cases.
 
-use super::case::{CaseToExplain, SampledCase};
-use super::search::Sought;
+use super::case::CaseToExplain;
+use super::proof::{PossibleCause, Proof};
 use super::{
-    Proof, answers, clients, compaction, copies, groups, leaders, loss, markers, party, reads,
-    responses, rollbacks, transactions, wire, writes,
+    answers, clients, compaction, copies, groups, leaders, loss, markers, party, reads, responses,
+    rollbacks, transactions, wire, writes,
 };
-use crate::catalogue::brief::Cause;
 use crate::facts::Context;
-use crate::facts::reach::Reach;
-use crate::rules::Prover;
+use crate::rules::description::Description;
 use crate::rules::observe::Observations;
-
-/// A case has its own link to an event of this cause, but does not rule out other causes. It counts only if another case proves the
-/// cause, and only if no proof reaches the case.
-pub(super) struct PossibleCause {
-    pub(super) cause: Cause,
-    pub(super) reach: Vec<Reach>,
-    /// Whether this cause produces the very evidence by which the case proves another one. Then that proof holds only as long as
-    /// nothing proves this cause.
-    pub(super) undermines_proof: bool,
-}
-
-impl PossibleCause {
-    pub(super) fn new(cause: Cause) -> Self {
-        PossibleCause { cause, reach: Vec::new(), undermines_proof: false }
-    }
-
-    pub(super) fn reaching(mut self, more: impl IntoIterator<Item = Reach>) -> Self {
-        self.reach.extend(more);
-        self
-    }
-
-    pub(super) fn undermining(self) -> Self {
-        self.undermining_if(true)
-    }
-
-    pub(super) fn undermining_if(self, undermines_proof: bool) -> Self {
-        PossibleCause { undermines_proof, ..self }
-    }
-}
+use crate::rules::{Prover, Rule};
 
 /// The provers that apply to an anomaly in this history.
-pub(super) fn of(ctx: &Context<'_>, sought: &Sought) -> impl Iterator<Item = Prover> {
+pub(super) fn of(
+    ctx: &Context<'_>,
+    rule: &Rule,
+    is_violation: bool,
+) -> impl Iterator<Item = Prover> {
     // What clients saw says what broke. The brokers' logs can say why, and for some causes so can the batches and markers of a partition.
     let has_batches = !ctx.model.stored.is_empty();
     let (has_logs, has_discards) =
         (ctx.model.logs.has_replica_logs(), ctx.model.logs.has_discards());
-    sought.rule().into_iter().flat_map(|rule| rule.provers).copied().filter(move |prover| {
+    rule.provers.iter().copied().filter(move |prover| {
         match prover {
             Prover::DiscardedTopic => has_discards,
-            Prover::LoggedError | Prover::Response => sought.is_violation,
-            Prover::Markers | Prover::Retry if has_batches && !has_logs => sought.is_violation,
+            Prover::LoggedError | Prover::Response => is_violation,
+            Prover::Markers | Prover::Retry if has_batches && !has_logs => is_violation,
             // Where the configuration promises less, clients may have done it.
             Prover::MissedMarker
             | Prover::Markers
@@ -63,7 +37,7 @@ pub(super) fn of(ctx: &Context<'_>, sought: &Sought) -> impl Iterator<Item = Pro
             | Prover::Fetch
             | Prover::Fencing
             | Prover::Restart
-            | Prover::Rollback => has_logs && sought.is_violation,
+            | Prover::Rollback => has_logs && is_violation,
             _ => has_logs,
         }
     })
@@ -72,12 +46,16 @@ pub(super) fn of(ctx: &Context<'_>, sought: &Sought) -> impl Iterator<Item = Pro
 /// Who saw the records of these cases.
 pub(super) fn observe<'e>(
     ctx: &Context<'_>,
-    cases: impl Iterator<Item = &'e SampledCase>,
+    cases: impl Iterator<Item = &'e Description>,
 ) -> Observations {
-    let places = cases.filter_map(|sampled| {
-        let CaseToExplain { key, offset, copies, .. } = CaseToExplain::new(ctx, sampled)?;
-        let key = key?;
-        Some(offset.into_iter().chain(copies).map(move |offset| (key, offset)))
+    let places = cases.filter_map(|case| {
+        let key = ctx.key_named(case.partition.as_deref()?)?;
+        Some(
+            case.offset
+                .into_iter()
+                .chain(case.copies().iter().copied())
+                .map(move |offset| (key, offset)),
+        )
     });
     Observations::collect(ctx, places.flatten())
 }
@@ -85,13 +63,13 @@ pub(super) fn observe<'e>(
 pub(super) fn prove(
     ctx: &Context<'_>,
     seen: &Observations,
-    sampled: &SampledCase,
+    case: &CaseToExplain<'_>,
 ) -> Option<Proof> {
-    let (case, sought) = (&CaseToExplain::new(ctx, sampled)?, &sampled.sought);
-    match of(ctx, sought).find_map(|prover| prove_by(ctx, seen, prover, case)) {
+    match of(ctx, case.rule, case.is_violation).find_map(|prover| prove_by(ctx, seen, prover, case))
+    {
         Some(proof) if party::is_of_client(proof.cause) => Some(proof),
-        Some(_) if !sought.is_violation && wire::prove(ctx, case).is_some() => None,
-        other if !sought.is_violation => other,
+        Some(_) if !case.is_violation && wire::prove(ctx, case).is_some() => None,
+        other if !case.is_violation => other,
         other => wire::prove(ctx, case).or(other).or_else(|| wire::misled(ctx, case)),
     }
 }
@@ -143,11 +121,10 @@ fn prove_by(
 pub(super) fn possible_causes(
     ctx: &Context<'_>,
     seen: &Observations,
-    sampled: &SampledCase,
+    case: &CaseToExplain<'_>,
 ) -> Vec<PossibleCause> {
-    let Some(case) = &CaseToExplain::new(ctx, sampled) else { return Vec::new() };
     let listed = |one: Option<PossibleCause>| one.map(|one| vec![one]);
-    let all = of(ctx, &sampled.sought).filter_map(|prover| match prover {
+    let all = of(ctx, case.rule, case.is_violation).filter_map(|prover| match prover {
         Prover::Markers => markers::possible_causes(ctx, case),
         Prover::OffsetsKept => listed(transactions::possible_late_commit(ctx, case)),
         Prover::Batch => listed(writes::possible_cause(ctx, case)),

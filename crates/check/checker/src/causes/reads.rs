@@ -5,10 +5,9 @@
 //! start with the record that ended the wait. That skips only new records, up to the current end of the log, whereas a wrong
 //! index always leads to the same few offsets. If a history shows neither pattern clearly, no cause is reported.
 
-use super::Proof;
 use super::case::CaseToExplain;
 use super::chain::did;
-use super::provers::PossibleCause;
+use super::proof::{PossibleCause, Proof};
 use super::rollbacks;
 use crate::facts::Context;
 use crate::facts::index::Slot;

@@ -1,7 +1,7 @@
 //! Causes that a response proves by itself, because it breaks the protocol. What clients made of such a response belongs to it too.
 
-use super::Proof;
 use super::case::CaseToExplain;
+use super::proof::Proof;
 use crate::catalogue::brief::Cause;
 use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach};
@@ -26,7 +26,7 @@ fn cause_of(defect: Defect) -> Option<Cause> {
 /// The proof of a case that is an invalid response. It reaches the other cases about the offsets of that response.
 pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof> {
     let all = &ctx.around.witnessed.invalid_responses;
-    let own = &all[all.binary_search_by_key(&case.promise?, |one| one.row).ok()?];
+    let own = &all[all.binary_search_by_key(&case.breach?, |one| one.row).ok()?];
     let reach =
         own.response.offsets.iter().flat_map(|&[first, last]| {
             Damage::ALL.map(|damage| Reach::offsets(damage, first, last))

@@ -3,7 +3,7 @@
 
 use super::case::CaseToExplain;
 use super::loss;
-use super::provers::PossibleCause;
+use super::proof::PossibleCause;
 use crate::facts::Context;
 use perjury_model::Period;
 use perjury_model::leaders::ELECTION_DELAY_NS;

@@ -1,18 +1,19 @@
 //! The search for causes: take cases that nothing explains, prove them, set aside all within the reach of those proofs, and repeat.
 
-use super::case::SampledCase;
-use super::provers::{self, PossibleCause};
-use super::wire;
+use super::case::{CaseToExplain, is_about_records};
+use super::proof::PossibleCause;
+use super::{membership, provers, wire};
 use crate::cold::Order;
 use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach, Reached, Reaches, Sorting};
-use crate::judgement::judge;
+use crate::facts::reach::{Damage, Reach, Reached, Reaches, Subject};
+use crate::judgement::judged::Judged;
+use crate::ledger::Spans;
+use crate::rules::about::About;
+use crate::rules::description::Description;
 use crate::rules::observe::Observations;
-use crate::rules::{RULES, Rule};
 use perjury_history::KeyId;
 use perjury_report::harm::signature_with_error;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The sizes of the samples of one anomaly in one topic-partition. One proof often reaches all cases, so the first are small.
 const SAMPLES: [usize; 8] = [2, 32, 256, 1024, 1024, 1024, 1024, 1024];
@@ -21,56 +22,46 @@ const EVENTS_PER_ROUND: usize = 100_000_000;
 /// How many cases a round may have however long the history is.
 const ROUND_MIN: usize = 64;
 
-/// An anomaly whose causes are sought.
-#[derive(Debug, Clone)]
-pub(super) struct Sought {
-    pub(super) anomaly: String,
-    /// If so, its legal cases are left out.
-    pub(super) is_violation: bool,
-}
-
-impl Sought {
-    /// Cycles and impossible answers have none that could be run again.
-    pub(super) fn rule(&self) -> Option<&'static Rule> {
-        RULES.iter().find(|rule| rule.entry.name == self.anomaly)
-    }
+/// A case that proves a cause.
+pub(super) struct Witness<'j> {
+    pub(super) judged: &'j Judged<'j>,
+    pub(super) case: Description,
 }
 
 /// What speaks for one signature.
-#[derive(Debug, Default)]
-pub(super) struct Evidence {
+#[derive(Default)]
+pub(super) struct Evidence<'j> {
     /// What its proofs explain.
     pub(super) proved: Vec<(Option<KeyId>, Reach)>,
     /// What it may explain.
     pub(super) possible: Vec<(Option<KeyId>, Reach)>,
     /// A case that proves the cause. Without one, the cause is only possible, which explains nothing.
-    pub(super) witness: Option<SampledCase>,
+    pub(super) witness: Option<Witness<'j>>,
 }
 
-impl Evidence {
-    fn witnessed_by(&mut self, other: SampledCase) {
-        let rank = |one: &SampledCase| {
-            (
-                !one.sought.is_violation,
-                one.example.ops.clone(),
-                one.example.key.clone(),
-                one.example.offset,
-            )
+impl<'j> Evidence<'j> {
+    fn witnessed_by(&mut self, other: Witness<'j>) {
+        let rank = |Witness { judged, case }: &Witness<'_>| {
+            (!judged.is_violated(), case.operations.clone(), case.partition.clone(), case.offset)
         };
         self.witness = self.witness.take().into_iter().chain([other]).min_by_key(rank);
     }
 }
 
 /// The evidence by signature.
-pub(super) fn evidence(ctx: &Context<'_>, sought: &[Sought]) -> BTreeMap<String, Evidence> {
+pub(super) fn evidence<'j>(
+    ctx: &'j Context<'j>,
+    sought: &[&'j Judged<'j>],
+) -> BTreeMap<String, Evidence<'j>> {
     let mut search = Search { ctx, all: BTreeMap::new(), proved: Vec::new() };
-    for one in sought {
-        let Some(rule) = one.rule() else { continue };
-        if provers::of(ctx, one).next().is_some() || wire::applies(ctx, one) {
-            search.prove(rule, one);
+    for one in sought.iter().copied().filter(|one| is_about_records(one)) {
+        if provers::of(ctx, &one.rule, one.is_violated()).next().is_some()
+            || wire::applies(ctx, one)
+        {
+            search.prove(one);
         }
-        if one.is_violation && sought.len() > 1 {
-            search.note_unexplained(rule);
+        if one.is_violated() && sought.len() > 1 {
+            search.note_unexplained(one);
         }
     }
     let mut all = search.all;
@@ -86,44 +77,68 @@ pub(super) fn evidence(ctx: &Context<'_>, sought: &[Sought]) -> BTreeMap<String,
 
 struct Search<'c> {
     ctx: &'c Context<'c>,
-    all: BTreeMap<String, Evidence>,
+    all: BTreeMap<String, Evidence<'c>>,
     /// The reaches of all proofs so far.
     proved: Vec<(Option<KeyId>, Reach)>,
 }
 
-impl Search<'_> {
-    /// Sets aside what is proved, and the cases that were `tried`.
-    fn sorting(&self, tried: &[(Option<KeyId>, Reach)], sample: Option<usize>) -> Sorting {
-        let aside = Reached { proved: [&self.proved, tried].concat(), possible: Vec::new() };
-        Sorting { reaches: Arc::new(Reaches::by_partition(&[aside])), findings: 1, sample }
+impl<'c> Search<'c> {
+    /// The reach of all proofs so far, and of the cases that were `tried`.
+    fn set_aside(&self, tried: &[(Option<KeyId>, Reach)]) -> Reaches {
+        Reaches::by_partition(&[Reached {
+            proved: [&self.proved, tried].concat(),
+            possible: Vec::new(),
+        }])
     }
 
-    fn prove(&mut self, rule: &Rule, sought: &Sought) {
+    /// What the case with this number is about, unless it is set aside.
+    fn if_left(&self, judged: &Judged<'_>, number: usize, aside: &Reaches) -> Option<Subject> {
+        let case = judged.cases.get(number);
+        let subject = membership::subject(self.ctx, &judged.rule, &case);
+        membership::finding(self.ctx, &case, subject, aside, 1).is_none().then_some(subject)
+    }
+
+    fn prove(&mut self, judged: &'c Judged<'c>) {
         let (ctx, mut tried) = (self.ctx, Vec::new());
         let round = (EVENTS_PER_ROUND / ctx.history.len().max(1)).max(ROUND_MIN);
         let most = round.div_ceil(ctx.history.keys_len().max(1));
+        let mut left = Vec::from_iter(judged.worst());
         for size in SAMPLES.map(|size| size.min(most)) {
-            let samples =
-                judge::sorted(ctx, rule, sought.is_violation, self.sorting(&tried, Some(size)));
-            let is_all = samples.values().all(|found| found.count() <= size as u64);
-            let sampled =
-                |(digest, example)| (digest, SampledCase { sought: sought.clone(), example });
-            let cases =
-                Vec::from_iter(samples.into_values().flat_map(|found| found.sample()).map(sampled));
-            let seen = provers::observe(ctx, cases.iter().map(|(_, case)| case));
-            for (digest, case) in cases {
-                let key = case.example.key.as_deref().and_then(|name| ctx.key_named(name));
+            let (aside, mut by_key) = (self.set_aside(&tried), BTreeMap::<_, Vec<_>>::new());
+            left.retain(|&number| {
+                let Some(Subject { key, digest: Some(digest), .. }) =
+                    self.if_left(judged, number, &aside)
+                else {
+                    return false;
+                };
+                by_key.entry(key).or_default().push((number, digest));
+                true
+            });
+            // A sample goes by digests: the first cases would all come from the first fault.
+            let sample = by_key.values().flat_map(|all| judged.best(all.iter().copied(), size));
+            let (numbers, digests): (Vec<_>, Vec<_>) = sample.unzip();
+            let cases = judged.cases.describe(ctx, &numbers);
+            let seen = provers::observe(ctx, cases.iter());
+            for (case, digest) in cases.into_iter().zip(digests) {
+                let key = case.partition.as_deref().and_then(|name| ctx.key_named(name));
                 tried.push((key, Reach::Case(digest)));
-                self.examine(&seen, case, key, digest);
+                self.examine(&seen, Witness { judged, case }, key, digest);
             }
-            if is_all {
+            if numbers.len() == left.len() {
                 break;
             }
         }
     }
 
     /// Notes what one case proves, and which causes it may have.
-    fn examine(&mut self, seen: &Observations, case: SampledCase, key: Option<KeyId>, digest: i64) {
+    fn examine(
+        &mut self,
+        seen: &Observations,
+        witness: Witness<'c>,
+        key: Option<KeyId>,
+        digest: i64,
+    ) {
+        let case = CaseToExplain::new(self.ctx, witness.judged, &witness.case);
         let with_own = |more: Vec<Reach>| {
             more.into_iter().chain([Reach::Case(digest)]).map(move |reach| (key, reach))
         };
@@ -140,31 +155,42 @@ impl Search<'_> {
             let evidence = self.all.entry(proof.cause.to_owned()).or_default();
             evidence.proved.extend(proved);
             evidence.possible.extend(possible);
-            evidence.witnessed_by(case);
-        } else if let Some(error) = &case.example.logged {
-            let signature = signature_with_error(&case.sought.anomaly, error);
+            evidence.witnessed_by(witness);
+        } else if let Some(error) = &witness.case.logged {
+            let signature = signature_with_error(case.anomaly(), error);
             self.all.entry(signature).or_default().possible.extend(with_own(Vec::new()));
         }
     }
 
     /// A violation without a cause still accounts for the other cases about its own record.
-    fn note_unexplained(&mut self, rule: &Rule) {
-        let Some(left) = judge::sorted(self.ctx, rule, true, self.sorting(&[], None)).remove(&1)
-        else {
-            return;
-        };
-        let reaches = &mut self.all.entry(rule.entry.name.to_owned()).or_default().possible;
-        for (key, extent) in left.extents() {
-            for &[first, last] in &extent.records.0 {
+    fn note_unexplained(&mut self, judged: &Judged<'_>) {
+        let (aside, mut records, mut reaches) =
+            (self.set_aside(&[]), BTreeMap::<_, Spans>::new(), Vec::new());
+        for number in judged.worst() {
+            let Some(Subject { key, offset, writer, .. }) = self.if_left(judged, number, &aside)
+            else {
+                continue;
+            };
+            let about = judged.cases.get(number).about;
+            let offsets = match about {
+                About::Either(both) => both,
+                About::Reversed([from, to]) => [from.1, to.1],
+                _ => [offset, None],
+            };
+            offsets
+                .into_iter()
+                .flatten()
+                .for_each(|offset| records.entry(key).or_default().add(offset));
+            if let (Some(writer), About::Transaction(_) | About::Torn(_)) = (writer, about) {
+                reaches.push((key, Reach::Transaction { damage: judged.rule.damage, writer }));
+            }
+        }
+        for (key, Spans(ranges)) in records {
+            for [first, last] in ranges {
                 reaches
                     .extend(Damage::ALL.map(|damage| (key, Reach::offsets(damage, first, last))));
             }
-            reaches.extend(
-                extent
-                    .transactions
-                    .iter()
-                    .map(|&writer| (key, Reach::Transaction { damage: rule.damage, writer })),
-            );
         }
+        self.all.entry(judged.name().to_owned()).or_default().possible.extend(reaches);
     }
 }

@@ -1,71 +1,80 @@
 //! Sorts every case, and every damaged record of the ledger, into the first finding that proves its cause, or else into the first that may have it.
 
-use super::case::SampledCase;
+use super::case::is_about_records;
 use super::descriptor::{self, Descriptor};
-use super::search::{self, Sought};
-use super::{Proof, reads};
+use super::membership;
+use super::proof::Proof;
+use super::reads;
+use super::search::{self, Witness};
 use crate::catalogue::brief::Cause;
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::fates::Damaged;
 use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reached, Reaches, Sorting, Subject};
-use crate::judgement::found::Found;
-use crate::judgement::judge;
+use crate::facts::reach::{Damage, Reached, Reaches, Subject};
+use crate::judgement::judged::{Judged, Listed, Selection};
+use crate::ledger::Fates;
 use crate::names::{self, cause};
 use crate::observations::Op;
-use crate::phrases::{OF_LOSS, places_of, ranked};
-use crate::report::{Anomaly, Example, Report};
-use crate::rules::TICK_NS;
+use crate::phrases::OF_LOSS;
+
 use crate::rules::Unit;
 use perjury_history::{KeyId, Kind};
 use perjury_model::stored::StoredRecord;
 use perjury_report::harm::{Harm, signature_without_error};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+
+/// The precision with which a finding says when its cases began.
+const TICK_NS: i64 = 50_000_000;
+
+/// The cases of one anomaly in one finding.
+pub(super) struct Part<'j> {
+    pub(super) judged: &'j Judged<'j>,
+    pub(super) cases: Selection,
+}
 
 /// The cases of one finding.
 #[derive(Default)]
-pub(super) struct Group {
+pub(super) struct Group<'j> {
     pub(super) signature: String,
     pub(super) cause: Option<Cause>,
     /// The anomalies that its cause prefers for the title.
     pub(super) leading: &'static [&'static str],
     /// Its cases of each anomaly.
-    pub(super) parts: Vec<(String, Anomaly)>,
+    pub(super) parts: Vec<Part<'j>>,
     pub(super) harm: Harm,
     /// A case that proves the cause, or the proof if that rests on several.
-    pub(super) witness: Option<SampledCase>,
+    pub(super) witness: Option<Witness<'j>>,
     pub(super) proof: Option<Proof>,
 }
 
-/// The cases of each anomaly that has a rule, with the position of the finding that takes them.
-fn sort_cases(
+/// The numbers of cases, by the position of the finding that takes them and by their anomaly.
+type Sorted<'j> = BTreeMap<(usize, &'static str), (&'j Judged<'j>, Vec<usize>)>;
+
+fn sort_cases<'j>(
     ctx: &Context<'_>,
-    sought: &[Sought],
-    reaches: &Arc<Reaches>,
-    groups: &[Group],
-) -> Vec<(usize, String, Found)> {
-    let mut cases = Vec::new();
-    for one in sought {
-        let Some(rule) = one.rule() else { continue };
-        let own = groups.iter().position(|group| group.signature == one.anomaly);
-        let sorting = Sorting {
-            reaches: reaches.clone(),
-            findings: own.unwrap_or(groups.len()),
-            sample: None,
-        };
-        let all = judge::sorted(ctx, rule, one.is_violation, sorting).into_iter();
-        cases.extend(
-            all.filter(|(at, _)| *at < groups.len())
-                .map(|(at, found)| (at, one.anomaly.clone(), found)),
-        );
+    sought: &[&'j Judged<'j>],
+    reaches: &Reaches,
+    groups: &[Group<'_>],
+) -> Sorted<'j> {
+    let mut all = Sorted::new();
+    for judged in sought.iter().copied().filter(|one| is_about_records(one)) {
+        let own = groups.iter().position(|group| group.signature == judged.name());
+        for number in judged.worst() {
+            let case = judged.cases.get(number);
+            let subject = membership::subject(ctx, &judged.rule, &case);
+            let earlier =
+                membership::finding(ctx, &case, subject, reaches, own.unwrap_or(groups.len()));
+            if let Some(at) = earlier.or(own) {
+                all.entry((at, judged.name())).or_insert((judged, Vec::new())).1.push(number);
+            }
+        }
     }
-    cases
+    all
 }
 
 /// Counts each damaged record of the ledger in the finding that reaches it.
-fn sort_records(ctx: &Context<'_>, reaches: &Reaches, groups: &mut [Group]) {
+fn sort_records(ctx: &Context<'_>, reaches: &Reaches, groups: &mut [Group<'_>]) {
     let unexplained = groups.iter().position(|group| OF_LOSS.contains(&group.signature.as_str()));
     for page in ctx.fates() {
         let finding = |damage: Damage, one: &Damaged| {
@@ -115,41 +124,65 @@ fn hidden(ctx: &Context<'_>) -> BTreeSet<i64> {
     all
 }
 
-/// The findings of these anomalies.
-pub(super) fn groups(ctx: &Context<'_>, report: &Report, sought: &[Sought]) -> Vec<Group> {
+/// The findings of these anomalies. `fates` are those of the whole ledger.
+pub(super) fn groups<'j>(
+    ctx: &'j Context<'j>,
+    sought: &[&'j Judged<'j>],
+    fates: Fates,
+) -> Vec<Group<'j>> {
     let (mut groups, reached): (Vec<_>, Vec<_>) = candidates(ctx, sought).into_iter().unzip();
-    let reaches = Arc::new(Reaches::new(&reached));
+    let reaches = Reaches::new(&reached);
     let cases = sort_cases(ctx, sought, &reaches, &groups);
     sort_records(ctx, &reaches, &mut groups);
-    let has_aborted_reads = sought.iter().any(|one| one.anomaly == names::G1A && one.is_violation);
+    let has_aborted_reads = sought.iter().any(|one| one.name() == names::G1A && one.is_violated());
     let hidden = if has_aborted_reads { hidden(ctx) } else { BTreeSet::new() };
     let mut ticks = vec![BTreeSet::new(); groups.len()];
-    for ((at, name), found) in merged(ctx, &groups, cases) {
-        ticks[at].extend(found.ticks());
-        let (Group { parts, harm, .. }, whole) = (&mut groups[at], &report.anomalies[&name]);
-        let count = |unit| found.harmed(unit).len() as u64;
-        harm.aborted_records_read += count(Unit::AbortedRecord);
-        harm.aborted_transactions_read += count(Unit::AbortedTransaction);
-        harm.partial_transactions +=
-            found.harmed(Unit::AbortedTransaction).intersection(&hidden).count() as u64;
-        harm.partial_transactions +=
-            if name == names::TORN_TRANSACTION { found.violations() } else { 0 };
-        harm.deleted_keys_returned += count(Unit::DeletedKey);
-        harm.inputs_processed_twice += count(Unit::RepeatedInput);
-        harm.groups_stuck += count(Unit::StuckGroup);
-        let (count, violations, places) =
-            (found.count(), found.violations(), found.places(ctx.history));
-        let mut examples = Vec::from_iter(found.sample().map(|(_, example)| example));
-        examples.iter_mut().for_each(Example::abridge);
-        parts.push((name, Anomaly { count, violations, places, examples, ..whole.clone() }));
+    for ((at, _), (judged, numbers)) in merged(&groups, cases) {
+        let mut harmed = BTreeSet::new();
+        for case in
+            numbers.iter().filter(|_| judged.is_violated()).map(|number| judged.cases.get(*number))
+        {
+            harmed.extend(case.harms);
+            let began = case
+                .rows
+                .iter()
+                .filter_map(|row| ctx.history.time(ctx.invoked(*row).unwrap_or(*row)));
+            ticks[at].extend(began.min().map(|time| time.div_euclid(TICK_NS)));
+        }
+        let part = Part { judged, cases: judged.select(ctx, &numbers) };
+        add_harm(&mut groups[at].harm, &part, &harmed, &hidden);
+        groups[at].parts.push(part);
     }
     groups.iter_mut().zip(&ticks).for_each(|(group, ticks)| group.harm.periods = periods(ticks));
-    for one in sought.iter().filter(|one| one.rule().is_none()) {
-        sort_examples(&reaches, &one.anomaly, &report.anomalies[&one.anomaly], &mut groups);
+    for judged in sought.iter().copied().filter(|one| !is_about_records(one)) {
+        sort_listed(&reaches, judged, &mut groups);
     }
     groups.retain(|group| !group.parts.is_empty());
-    complete_ledger(report, &mut groups);
+    complete_ledger(fates, &mut groups);
     groups
+}
+
+/// Adds what the violations of a part have `harmed`. `hidden` has the aborted transactions of which nobody received some record.
+fn add_harm(
+    harm: &mut Harm,
+    part: &Part<'_>,
+    harmed: &BTreeSet<(Unit, i64)>,
+    hidden: &BTreeSet<i64>,
+) {
+    for (unit, number) in harmed {
+        *match unit {
+            Unit::AbortedRecord => &mut harm.aborted_records_read,
+            Unit::AbortedTransaction => &mut harm.aborted_transactions_read,
+            Unit::DeletedKey => &mut harm.deleted_keys_returned,
+            Unit::RepeatedInput => &mut harm.inputs_processed_twice,
+            Unit::StuckGroup => &mut harm.groups_stuck,
+        } += 1;
+        harm.partial_transactions +=
+            u64::from(*unit == Unit::AbortedTransaction && hidden.contains(number));
+    }
+    if part.judged.name() == names::TORN_TRANSACTION {
+        harm.partial_transactions += part.cases.violations;
+    }
 }
 
 /// The periods in nanoseconds that cover these ticks. If there would be too many, the nearest are joined.
@@ -172,7 +205,7 @@ fn periods(ticks: &BTreeSet<i64>) -> Vec<[i64; 2]> {
 
 /// The findings that may take cases, in their order: the proved ones, those of unexplained violations, and the causes of legal cases.
 /// What a cluster may do explains no violation.
-fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Vec<(Group, Reached)> {
+fn candidates<'j>(ctx: &'j Context<'j>, sought: &[&'j Judged<'j>]) -> Vec<(Group<'j>, Reached)> {
     let mut evidence = search::evidence(ctx, sought);
     let of_fetches =
         evidence.contains_key(cause::FETCH_BEGINS_TOO_LATE).then(|| reads::prove(ctx)).flatten();
@@ -184,7 +217,7 @@ fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Vec<(Group, Reached)> {
         let search::Evidence { mut proved, mut possible, witness } =
             evidence.remove(signature).unwrap_or_default();
         // The cause of legal cases must not take a violation from an unexplained finding.
-        if witness.as_ref().is_some_and(|one| !one.sought.is_violation) {
+        if witness.as_ref().is_some_and(|one| !one.judged.is_violated()) {
             possible.append(&mut proved);
         }
         let proof = of_fetches.clone().filter(|proof| Some(proof.cause) == cause);
@@ -201,9 +234,9 @@ fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Vec<(Group, Reached)> {
     let mut all = Vec::from_iter(descriptor::all().map(|one| take(one.name, Some(&one))));
     all.retain(|(group, _)| group.witness.is_some() || group.proof.is_some());
     all.extend(with_errors.iter().map(|signature| take(signature, None)));
-    all.extend(sought.iter().filter(|one| one.is_violation).map(|one| take(&one.anomaly, None)));
+    all.extend(sought.iter().filter(|one| one.is_violated()).map(|one| take(one.name(), None)));
     all.order_by_key(|(group, _)| {
-        let is_legal = group.witness.as_ref().is_some_and(|one| !one.sought.is_violation);
+        let is_legal = group.witness.as_ref().is_some_and(|one| !one.judged.is_violated());
         // Only what nothing else explains can be the fetches' own fault.
         let is_of_fetches = group.proof.is_some();
         // The client's log says why it sent a batch again, and the wire only that it did.
@@ -214,76 +247,68 @@ fn candidates(ctx: &Context<'_>, sought: &[Sought]) -> Vec<(Group, Reached)> {
     all
 }
 
-/// The cases by finding and anomaly. If causes took all cases of an anomaly, it keeps none of others.
-fn merged(
-    ctx: &Context<'_>,
-    groups: &[Group],
-    cases: Vec<(usize, String, Found)>,
-) -> BTreeMap<(usize, String), Found> {
-    let led = cases.iter().filter(|(at, name, _)| {
+/// If causes took all cases of an anomaly, its unexplained finding keeps none of other anomalies.
+fn merged<'j>(groups: &[Group<'_>], cases: Sorted<'j>) -> Sorted<'j> {
+    let led = cases.keys().filter(|(at, name)| {
         let Group { cause, signature, .. } = &groups[*at];
-        cause.is_some() || signature_without_error(signature).unwrap_or(signature) == name
+        cause.is_some() || signature_without_error(signature).unwrap_or(signature) == *name
     });
-    let led = BTreeSet::from_iter(led.map(|(at, ..)| *at));
-    let mut all = BTreeMap::<_, Found>::new();
-    for (at, name, found) in cases {
+    let led = BTreeSet::from_iter(led.map(|(at, _)| *at));
+    let mut all = Sorted::new();
+    for ((at, name), (judged, numbers)) in cases {
         let own = || groups.iter().position(|group| group.signature == name);
         let Some(at) = led.get(&at).copied().or_else(own) else { continue };
-        let entry = all.entry((at, name)).or_default();
-        *entry = std::mem::take(entry).merge(found, ctx.options.examples_max);
+        all.entry((at, name)).or_insert((judged, Vec::new())).1.extend(numbers);
     }
     all
 }
 
-/// Sorts the cases of a search that is too costly to repeat. One belongs to the cause that exposed a transaction in it. Those
-/// that have no example stay unexplained.
-fn sort_examples(reaches: &Reaches, name: &str, whole: &Anomaly, groups: &mut [Group]) {
-    let Some(own) = groups.iter().position(|group| group.signature == name) else { return };
-    let of_op = |op: &u64| {
-        let writer = usize::try_from(*op).ok();
+/// Sorts cycles and impossible answers. A cycle belongs to the cause that exposed a transaction in it. Those that are not listed stay
+/// unexplained.
+fn sort_listed<'j>(reaches: &Reaches, judged: &'j Judged<'j>, groups: &mut [Group<'j>]) {
+    let Some(own) = groups.iter().position(|group| group.signature == judged.name()) else {
+        return;
+    };
+    let of_row = |row: &usize| {
         reaches.find(Subject {
             key: None,
             damage: Damage::Exposed,
             offset: None,
-            writer,
+            writer: Some(*row),
             digest: None,
             basis: None,
         })
     };
-    let (examples, mut by_finding) =
-        (whole.listed_examples(), BTreeMap::<usize, Vec<Example>>::new());
-    let unlisted = whole.listed() - examples.len() as u64;
-    for (place, example) in examples.iter().enumerate() {
-        let stands_for_rest = unlisted > 0 && place + 1 == examples.len();
-        let at = example.ops.iter().filter_map(of_op).min().filter(|at| {
-            *at < own && groups[*at].cause.is_some() && example.key.is_none() && !stands_for_rest
+    let (whole, mut by_finding) = (&judged.whole, BTreeMap::<usize, Vec<Listed>>::new());
+    let unlisted = whole.worst_count() - whole.worst_listed().len() as u64;
+    for (place, one) in whole.worst_listed().iter().enumerate() {
+        let stands_for_rest = unlisted > 0 && place + 1 == whole.worst_listed().len();
+        let at = one.description.operations.iter().filter_map(of_row).min().filter(|at| {
+            *at < own
+                && groups[*at].cause.is_some()
+                && one.description.partition.is_none()
+                && !stands_for_rest
         });
-        by_finding.entry(at.unwrap_or(own)).or_default().push(example.clone());
+        by_finding.entry(at.unwrap_or(own)).or_default().push(one.clone());
     }
-    for (at, examples) in by_finding {
-        let count = examples.len() as u64 + if at == own { unlisted } else { 0 };
-        let places = if count == whole.listed() {
-            whole.places.clone()
-        } else {
-            ranked(places_of(examples.iter()), count)
-        };
-        groups[at].parts.push((
-            name.to_owned(),
-            Anomaly { count, violations: count, places, examples, ..whole.clone() },
-        ));
+    for (at, listed) in by_finding {
+        let count = listed.len() as u64 + if at == own { unlisted } else { 0 };
+        let places = if count == whole.worst_count() { whole.places.clone() } else { Vec::new() };
+        groups[at]
+            .parts
+            .push(Part { judged, cases: Selection { count, violations: count, places, listed } });
     }
 }
 
 /// Places the damaged records that nothing reaches, as those without an offset: in an unexplained finding of their kind, or else in
 /// the only one.
-fn complete_ledger(report: &Report, groups: &mut [Group]) {
-    let fates = report.ledger.as_ref().map(|ledger| ledger.fates).unwrap_or_default();
+fn complete_ledger(fates: Fates, groups: &mut [Group<'_>]) {
     let mut complete = |total: u64, signs: &[&str], figure: fn(&mut Harm) -> &mut u64| {
         let rest =
             total.saturating_sub(groups.iter_mut().map(|group| *figure(&mut group.harm)).sum());
         let of_kind =
             Vec::from_iter(groups.iter_mut().filter(|group| {
-                group.parts.iter().any(|(name, _)| signs.contains(&name.as_str()))
+                group.parts.iter().any(|part| signs.contains(&part.judged.name()))
             }));
         let is_only = of_kind.len() == 1;
         if let Some(group) = of_kind.into_iter().find(|group| is_only || group.cause.is_none()) {

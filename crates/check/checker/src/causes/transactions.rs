@@ -1,9 +1,8 @@
 //! Causes in requests of transactions that arrived late, and in the offsets that transactions commit.
 
-use super::Proof;
 use super::case::CaseToExplain;
 use super::chain::{self, did};
-use super::provers::PossibleCause;
+use super::proof::{PossibleCause, Proof};
 use super::rollbacks;
 use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach};

@@ -1,16 +1,16 @@
 //! Causes in a client library that the proxy proves: the case is about a record or a call for which the client's word and its traffic
 //! differ.
 
-use super::Proof;
 use super::case::CaseToExplain;
 use super::descriptor::{Blame, Descriptor};
-use super::search::Sought;
+use super::proof::Proof;
 use crate::catalogue::brief::Cause;
 use crate::catalogue::clients::{CAUSES, THE_CLIENT};
 use crate::catalogue::recovery::{STUCK_CONSUMER, STUCK_GROUP};
 use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach, Subject};
 use crate::finding::{Link, Step};
+use crate::judgement::judged::Judged;
 use crate::names;
 use crate::observations::Op;
 use perjury_history::witness::{Difference, Mismatch};
@@ -76,9 +76,9 @@ pub(super) fn descriptors() -> impl Iterator<Item = Descriptor> {
     })
 }
 
-pub(super) fn applies(ctx: &Context<'_>, sought: &Sought) -> bool {
+pub(super) fn applies(ctx: &Context<'_>, judged: &Judged<'_>) -> bool {
     let seen = &ctx.around.witnessed;
-    sought.is_violation && !(seen.mismatches.is_empty() && seen.misled.is_empty())
+    judged.is_violated() && !(seen.mismatches.is_empty() && seen.misled.is_empty())
 }
 
 /// Whether the case is about what the mismatch concerns.

@@ -5,15 +5,16 @@
 //! should have been rejected. Consumers verify checksums, so a record that arrives changed was changed before its checksum was
 //! computed.
 
-use super::case::{CaseToExplain, Record};
+use super::case::CaseToExplain;
 use super::chain::{did, operation, who};
-use super::provers::PossibleCause;
-use super::{Proof, slots};
+use super::proof::{PossibleCause, Proof};
+use super::records::slots;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
 use crate::names::cause;
+use crate::rules::description::Record;
 use perjury_history::KeyId;
 use perjury_model::Answer;
 use perjury_model::log::LeaderEpoch;
@@ -179,7 +180,7 @@ pub(super) fn reordered(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<P
         Answer::Shown(copies) => copies.iter().any(|copy| copy.offset == offset),
         Answer::RuledOut if !ctx.is_removing => false,
         Answer::RuledOut | Answer::NotRecorded => {
-            super::slots(ctx, key, offset, None).iter().all(|own| *own == slot)
+            super::records::slots(ctx, key, offset, None).iter().all(|own| *own == slot)
         }
     };
     let node = next.leader(second.1).filter(|_| is_there(first) && is_there(second))?.node;

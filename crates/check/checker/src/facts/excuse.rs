@@ -153,7 +153,11 @@ impl Excuse {
         let sentences: Vec<String> = moves.into_iter().map(Move::rule).chain(note).collect();
         let is_allowed = self.need.is_none() && !matches!(self.note, Some(Note::Unspecified(_)));
         let judgement = if is_allowed { Judgement::Allowed } else { Judgement::Unspecified };
-        Ruling { judgement, rule: sentences.join(" "), need: self.need }
+        let lookalike = match self.note {
+            Some(Note::Lookalike(why)) if self.moves == 0 => Some(why),
+            _ => None,
+        };
+        Ruling { judgement, rule: sentences.join(" "), need: self.need, lookalike }
     }
 }
 
@@ -171,6 +175,8 @@ pub(crate) struct Ruling {
     pub(crate) rule: String,
     /// What the history does not say, if that is why nothing is specified.
     pub(crate) need: Option<Need>,
+    /// Set if the only reason is that the case is about records that look alike.
+    pub(crate) lookalike: Option<Lookalike>,
 }
 
 /// What a history does not say, and a case depends on.

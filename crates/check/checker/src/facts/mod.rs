@@ -97,8 +97,6 @@ pub(crate) struct Context<'a> {
     pub(crate) clock_doubt: Option<&'static str>,
     /// What all topic-partitions show together.
     pub(crate) overall: Overall,
-    /// Set while a detector is run again for the search for causes.
-    pub(crate) sorting: Mutex<Option<reach::Sorting>>,
     /// Whether consumers received most aborted records, for the topic-partitions about which a proof has asked.
     pub(crate) serves_aborted: Mutex<BTreeMap<KeyId, bool>>,
     lost: OnceLock<Vec<Lost>>,
@@ -220,7 +218,6 @@ impl<'a> Context<'a> {
             progress: availability::Progress::default(),
             clocks: Clocks::of(history, options.contract),
             overall,
-            sorting: Mutex::default(),
             serves_aborted: Mutex::default(),
             lost: OnceLock::new(),
             lost_tails: OnceLock::new(),

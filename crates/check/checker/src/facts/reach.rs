@@ -230,13 +230,3 @@ impl Reaches {
         })
     }
 }
-
-/// Why a detector is run again. No case is kept in memory, so that is how all of them are sorted into findings.
-#[derive(Clone)]
-pub(crate) struct Sorting {
-    pub(crate) reaches: std::sync::Arc<Reaches>,
-    /// Only this many of the findings may take a case. What they leave is in the class with this number.
-    pub(crate) findings: usize,
-    /// Asks instead for a sample of this size from what they leave in each topic-partition.
-    pub(crate) sample: Option<usize>,
-}

@@ -1,21 +1,20 @@
 //! The judge. [`judge`] decides every case of every rule, and nothing changes its decision afterwards.
 
 use super::contract::Judge;
-use super::found::Found;
+use super::grounds::{AllGrounds, Grounds};
+use super::judged::Judged;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Ruling};
 use crate::facts::executions::{self, Opinion, Unsearched};
 use crate::facts::promises::Promises;
-use crate::facts::reach::Sorting;
 use crate::facts::terms::Terms;
 use crate::options::Contract;
-use crate::par::{self, locked};
+use crate::par;
 use crate::report::Judgement::{Unspecified, Violation};
-use crate::rules::cases::{Cases, Grounds};
-use crate::rules::{Contents, RULES, Rule, impossible_answer};
+use crate::rules::kept::Cases;
+use crate::rules::{Contents, Rule, impossible_answer};
 use perjury_history::{Claim, KeyId};
 use std::collections::BTreeMap;
-use std::panic::resume_unwind;
 
 const APART: &str =
     "The case rests on the order of operations of different clients, whose clocks may disagree.";
@@ -67,7 +66,7 @@ fn judge(
     }
     if let Some(claim) = ctx.lacking(rule.premises) {
         let rule = format!("The case is a violation only if {}.", claim.meaning());
-        return Ruling { judgement: Unspecified, rule, need: Some(claim.into()) };
+        return Ruling { judgement: Unspecified, rule, need: Some(claim.into()), lookalike: None };
     }
     promised
 }
@@ -75,12 +74,12 @@ fn judge(
 /// The opinions that the judge will ask for. One pass over the history serves many topic-partitions.
 fn opinions<'a>(
     ctx: &Context<'_>,
-    all: impl Iterator<Item = (&'a Rule, &'a Cases<'a>)>,
+    all: impl Iterator<Item = (&'a Rule, &'a AllGrounds)>,
 ) -> BTreeMap<KeyId, Opinion> {
     let mut accused = Vec::new();
-    for (rule, cases) in all {
-        for bulk in cases.0.iter().flat_map(|kind| &kind.bulks) {
-            judge(ctx, rule, &bulk.grounds, &mut |id| {
+    for (rule, grounds) in all {
+        for one in &grounds.distinct {
+            judge(ctx, rule, one, &mut |id| {
                 accused.push(id);
                 None
             });
@@ -89,13 +88,14 @@ fn opinions<'a>(
     ctx.opinions(accused)
 }
 
-/// Judges the cases of one rule, and writes the best examples.
-pub(crate) fn judged(
+/// Judges the cases of one rule.
+fn judged<'c>(
     ctx: &Context<'_>,
-    rule: &Rule,
-    cases: Cases<'_>,
+    rule: Rule,
+    cases: Cases<'c>,
+    grounds: AllGrounds,
     opinions: &BTreeMap<KeyId, Opinion>,
-) -> Found {
+) -> Judged<'c> {
     let mut unconfirmed = Vec::new();
     let mut opinion = |id: KeyId| {
         if let Opinion::None(why @ (Unsearched::TooLarge | Unsearched::OverBudget)) =
@@ -105,34 +105,17 @@ pub(crate) fn judged(
         }
         opinions.get(&id).cloned()
     };
-    let mut found = Found::by_class(ctx, cases, ctx.options.examples_max, &mut |grounds| {
-        judge(ctx, rule, grounds, &mut opinion)
-    })
-    .remove(&0)
-    .unwrap_or_default();
-    found.unsearched = unconfirmed;
-    found
+    let mut judged = Judged::new(ctx, rule, cases, grounds, &mut |grounds| {
+        judge(ctx, &rule, grounds, &mut opinion)
+    });
+    judged.unsearched = unconfirmed;
+    judged
 }
 
-/// Finds and judges the cases of a rule once more, by their classes.
-pub(crate) fn sorted(
-    ctx: &Context<'_>,
-    rule: &Rule,
-    only_violations: bool,
-    sorting: Sorting,
-) -> BTreeMap<usize, Found> {
-    let sample = sorting.sample;
-    *locked(&ctx.sorting) = Some(sorting);
-    let cases = par::attempt(|| (rule.detect)(ctx));
-    *locked(&ctx.sorting) = None;
-    let mut cases = cases.unwrap_or_else(|panic| resume_unwind(Box::new(panic)));
-    let opinions = opinions(ctx, [(rule, &cases)].into_iter());
-    let mut ruling = |case: &Grounds| judge(ctx, rule, case, &mut |id| opinions.get(&id).cloned());
-    for kind in &mut cases.0 {
-        kind.bulks.retain(|bulk| !only_violations || ruling(&bulk.grounds).judgement == Violation);
-        kind.weight = if sample.is_some() { 0 } else { kind.weight };
-    }
-    Found::by_class(ctx, cases, sample.unwrap_or(ctx.options.examples_max), &mut ruling)
+/// Judges what a search found. The specification has no say in that.
+pub(crate) fn of_search<'c>(ctx: &Context<'_>, rule: Rule, cases: Cases<'c>) -> Judged<'c> {
+    let grounds = AllGrounds::of(ctx, &rule, &cases);
+    judged(ctx, rule, cases, grounds, &BTreeMap::new())
 }
 
 /// Whether the specification is to be asked about the topic-partitions in which the rules find nothing.
@@ -149,47 +132,64 @@ fn is_exercised(ctx: &Context<'_>, rule: &Rule) -> bool {
     })
 }
 
-/// The rules that run. An anomaly that the options leave out must not come back as an impossible answer, so its rule may be among them.
-pub(super) fn running(ctx: &Context<'_>) -> Vec<&'static Rule> {
+/// The cases of each rule that ran. An error is the message of a panic.
+pub(crate) struct Detected<'c>(Vec<(Rule, Result<Cases<'c>, String>)>);
+
+/// Runs the detector of each of these rules once, if its cases are needed. An anomaly that the options leave out must not come back as an
+/// impossible answer, so its cases may be.
+pub(crate) fn detect<'c>(ctx: &'c Context<'c>, rules: &[Rule]) -> Detected<'c> {
     let needs_all = asks_specification(ctx) && !ctx.history.is_shrunk();
     let is_needed = |rule: &&Rule| needs_all || ctx.options.rules.looks_for(rule.entry.name);
-    RULES.iter().filter(|rule| (rule.applies_to)(ctx.history)).filter(is_needed).collect()
+    let rules = Vec::from_iter(
+        rules.iter().filter(|rule| (rule.applies_to)(ctx.history)).filter(is_needed),
+    );
+    Detected(par::map(rules.len(), ctx.options.threads, |at| {
+        (*rules[at], par::attempt(|| (rules[at].detect)(ctx)))
+    }))
 }
 
 /// The judged cases of a history. An error is the message of a panic.
-#[derive(Debug, Default)]
-pub(crate) struct Findings {
-    /// Those of the [`running`] rules.
-    pub(crate) of_rules: Vec<Result<Found, String>>,
+pub(crate) struct Judgements<'c> {
+    /// Those of each rule that ran, with the name of its anomaly.
+    pub(crate) of_rules: Vec<(&'static str, Result<Judged<'c>, String>)>,
     /// The impossible answers on the topic-partitions that these rules do not accuse.
-    pub(crate) impossible: Option<Result<Found, String>>,
+    pub(crate) impossible: Option<Result<Judged<'c>, String>>,
 }
 
-/// Runs all rules, and judges their cases.
-pub(crate) fn findings(ctx: &Context<'_>) -> Findings {
-    let rules = running(ctx);
-    let detected =
-        par::map(rules.len(), ctx.options.threads, |at| par::attempt(|| (rules[at].detect)(ctx)));
-    let opinions = opinions(
-        ctx,
-        rules.iter().zip(&detected).filter_map(|(rule, cases)| Some((*rule, cases.as_ref().ok()?))),
-    );
-    let of_rules = rules.iter().zip(detected).map(|(rule, cases)| {
-        cases.and_then(|cases| par::attempt(|| judged(ctx, rule, cases, &opinions)))
+/// Judges all cases, and asks the specification about the topic-partitions that they do not accuse.
+pub(crate) fn all<'c>(ctx: &'c Context<'c>, Detected(detected): Detected<'c>) -> Judgements<'c> {
+    let grounds = par::map(detected.len(), ctx.options.threads, |at| {
+        let (rule, cases) = &detected[at];
+        let cases = cases.as_ref().map_err(Clone::clone)?;
+        par::attempt(|| AllGrounds::of(ctx, rule, cases))
     });
-    let of_rules = Vec::from_iter(of_rules);
-    let accused = of_rules.iter().flatten().flat_map(Found::accused).collect();
-    let impossible = (of_rules.iter().all(Result::is_ok) && asks_specification(ctx)).then(|| {
+    let known = detected
+        .iter()
+        .zip(&grounds)
+        .filter_map(|((rule, _), all)| Some((rule, all.as_ref().ok()?)));
+    let opinions = par::attempt(|| opinions(ctx, known));
+    let of_rule = |rule, cases: Result<Cases<'c>, String>, grounds: Result<AllGrounds, String>| {
+        let (cases, grounds, opinions) =
+            (cases?, grounds?, opinions.as_ref().map_err(Clone::clone)?);
+        par::attempt(|| judged(ctx, rule, cases, grounds, opinions))
+    };
+    let of_rules = detected.into_iter().zip(grounds);
+    let of_rules = Vec::from_iter(
+        of_rules.map(|((rule, cases), grounds)| (rule.entry.name, of_rule(rule, cases, grounds))),
+    );
+    let accused =
+        of_rules.iter().flat_map(|(_, judged)| judged).flat_map(Judged::accused).collect();
+    let is_whole = of_rules.iter().all(|(_, judged)| judged.is_ok());
+    let impossible = (is_whole && asks_specification(ctx)).then(|| {
         par::attempt(|| {
-            let rule = impossible_answer::RULE;
             let refutations = ctx.refutations(&accused);
-            let mut found =
-                judged(ctx, &rule, impossible_answer::cases(ctx, &refutations), &opinions);
-            found
+            let cases = impossible_answer::cases(ctx, &refutations);
+            let mut judged = of_search(ctx, impossible_answer::RULE, cases);
+            judged
                 .unsearched
                 .extend(refutations.iter().filter_map(|(id, result)| Some((result.err()?, *id))));
-            found
+            judged
         })
     });
-    Findings { of_rules, impossible }
+    Judgements { of_rules, impossible }
 }

@@ -5,9 +5,10 @@ pub(crate) mod confidence;
 mod contract;
 pub(crate) mod coverage;
 pub(crate) mod explain;
-pub(crate) mod found;
 pub(crate) mod goals;
+mod grounds;
 pub(crate) mod judge;
+pub(crate) mod judged;
 pub(crate) mod open;
 mod story;
 mod traffic;
@@ -16,4 +17,4 @@ mod verdict;
 mod watch;
 
 pub(crate) use contract::Judge;
-pub(crate) use verdict::{Entries, conclude};
+pub(crate) use verdict::{Outcome, conclude};

@@ -1,13 +1,13 @@
 //! Cases that the history cannot decide. They make the verdict unknown, and its reason names what would settle them.
 
 use super::coverage::CoverageCheck;
-use super::found::Found;
+use super::judged::Judged;
 use crate::catalogue::{Clause, Entry};
 use crate::facts::Context;
 use crate::facts::excuse::Need;
 use crate::observations::Recording;
 use crate::report::ClaimReport;
-use crate::rules::{Clock, Rule};
+use crate::rules::Clock;
 use crate::words;
 use perjury_history::Claim;
 
@@ -36,8 +36,9 @@ const ASSUMED: &str = "The order of rows counts as real time. If they were merge
                        client's `host` in its rows.";
 
 /// Says what the verdict on an anomaly takes for granted, or waits for.
-pub(super) fn ask(ctx: &Context<'_>, rule: &Rule, found: &Found, coverage: &mut CoverageCheck) {
-    let (is_timed, is_violated) = (!matches!(rule.clock, Clock::None), found.violations() > 0);
+pub(super) fn ask(ctx: &Context<'_>, found: &Judged<'_>, coverage: &mut CoverageCheck) {
+    let rule = &found.rule;
+    let (is_timed, is_violated) = (!matches!(rule.clock, Clock::None), found.is_violated());
     let is_assumed = is_violated && is_timed && ctx.clocks.are_unix && ctx.clock_doubt.is_none();
     if is_assumed && !coverage.notes.iter().any(|note| note == ASSUMED) {
         coverage.notes.push(ASSUMED.into());

@@ -1,122 +1,162 @@
 //! Derives the verdict of a report from the judged cases.
 
-use super::coverage::CoverageCheck;
+use super::coverage::{self, CoverageCheck};
 use super::explain::SummaryWriter;
-use super::found::{Found, Listed};
-use super::judge;
-use super::{answer, open};
+use super::judge::{self, Judgements};
+use super::judged::Judged;
+use super::{answer, open, values};
 use crate::catalogue;
 use crate::facts::Context;
+use crate::facts::excuse::Need;
 use crate::facts::executions::Unsearched;
-use crate::report::{Anomaly, Judgement, Report, RuleReport, Verdict};
+use crate::facts::recovery;
+use crate::report::{Judgement, Report, RuleReport, Verdict};
 use crate::rules::cycles::Cycles;
-use crate::rules::{Rule, impossible_answer};
+use crate::rules::impossible_answer;
 use crate::{names, words};
 use perjury_history::KeyId;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Puts judged cases into a report.
-pub(crate) struct Entries<'a> {
-    pub(crate) ctx: &'a Context<'a>,
-    pub(crate) report: &'a mut Report,
-    pub(crate) coverage: &'a mut CoverageCheck,
+/// The anomalies that the report will have, the verdict of each analysis, and what keeps the history from being valid.
+pub(crate) struct Outcome<'c> {
+    /// Each with the name of the analysis that found it.
+    pub(crate) anomalies: Vec<(&'static str, Judged<'c>)>,
+    pub(crate) analyses: BTreeMap<String, Verdict>,
+    pub(crate) coverage: CoverageCheck,
 }
 
-impl Entries<'_> {
-    /// Enters what each of the running rules found. Returns whether all of it is legal.
-    pub(crate) fn of_rules(&mut self, all: Vec<Result<Found, String>>) -> bool {
-        let mut all = all.into_iter();
+impl<'c> Outcome<'c> {
+    /// Takes in the judged cases and the cycles. `coverage` has what was known before the rules ran.
+    pub(crate) fn of(
+        ctx: &'c Context<'c>,
+        Judgements { of_rules, impossible }: Judgements<'c>,
+        cycles: Result<Cycles<'c>, String>,
+        coverage: CoverageCheck,
+    ) -> Self {
+        let mut outcome = Outcome { anomalies: Vec::new(), analyses: BTreeMap::new(), coverage };
+        outcome.note_unstated(ctx);
+        let are_rules_kept = outcome.enter_rules(ctx, of_rules);
+        outcome.note_unshown(ctx);
+        let are_cycles_legal = outcome.enter_cycles(ctx, cycles);
+        // A shrunk history is never valid.
+        if outcome.coverage.reasons.is_empty() || (are_cycles_legal && ctx.history.is_shrunk()) {
+            outcome.enter_specification(ctx, impossible, are_rules_kept && are_cycles_legal);
+        }
+        outcome
+    }
+
+    /// The judged cases of the anomalies.
+    pub(crate) fn judged(&self) -> impl Iterator<Item = &Judged<'c>> {
+        self.anomalies.iter().map(|(_, judged)| judged)
+    }
+
+    /// Notes the settings that the history does not state, and that decide whether records are missing.
+    fn note_unstated(&mut self, ctx: &Context<'_>) {
+        let coverage = &mut self.coverage;
+        let superseded = coverage.guarded("compaction", || coverage::superseded(ctx)).flatten();
+        superseded.into_iter().for_each(|why| coverage.waits_for(Need::CleanupPolicy, why));
+        let unstated = coverage.guarded("starts", || coverage::unstated_start(ctx)).flatten();
+        unstated.into_iter().for_each(|why| coverage.waits_for(Need::Start, why));
+    }
+
+    /// Notes what the run has not shown: its last reads, its recovery, and the effect of its faults.
+    fn note_unshown(&mut self, ctx: &Context<'_>) {
+        let hangs =
+            self.judged().any(|one| one.name() == names::HANGING_TRANSACTION && one.is_violated());
+        let coverage = &mut self.coverage;
+        values::note_repeated(ctx, coverage);
+        if ctx.history.has_deliveries()
+            && let Some((told, open)) =
+                coverage.guarded("share-group", || crate::facts::sharing::account(ctx))
+        {
+            coverage.notes.insert(0, told);
+            open.into_iter().for_each(|why| coverage.reason(names::FINAL_READ_INCOMPLETE, why));
+        }
+        let stalled =
+            coverage.guarded("recovery", || recovery::open_question(ctx, hangs)).flatten();
+        let unread = coverage.guarded("final-reads", || coverage::whole_reads(ctx)).flatten();
+        unread.into_iter().for_each(|why| coverage.reason(names::FINAL_READ_INCOMPLETE, why));
+        stalled.into_iter().for_each(|why| coverage.reason("recovery-not-shown", why));
+        let opaque = coverage.guarded("faults", || open::opaque_fault(ctx)).flatten();
+        opaque.into_iter().for_each(|why| coverage.reason("unknown-function", why));
+    }
+
+    /// Enters what each rule found. Returns whether all of it is legal.
+    fn enter_rules(
+        &mut self,
+        ctx: &Context<'_>,
+        all: Vec<(&'static str, Result<Judged<'c>, String>)>,
+    ) -> bool {
         let (mut is_legal, mut unconfirmed) = (true, Vec::new());
-        for rule in judge::running(self.ctx) {
-            let name = rule.entry.name;
-            let found = all.next().and_then(|found| self.coverage.noted(name, found));
-            is_legal &= found.as_ref().is_some_and(Found::is_legal);
-            if self.ctx.options.rules.looks_for(name) {
+        for (name, found) in all {
+            let found = self.coverage.noted(name, found);
+            is_legal &= found.as_ref().is_some_and(Judged::is_legal);
+            if ctx.options.rules.looks_for(name) {
                 unconfirmed.extend(found.iter().flat_map(|found| &found.unsearched));
-                let verdict = found.map_or(Verdict::Unknown, |found| self.enter(rule, name, found));
-                self.report.analyses.insert(name.into(), verdict);
+                let verdict = found.map_or(Verdict::Unknown, |found| self.enter(ctx, name, found));
+                self.analyses.insert(name.into(), verdict);
             }
         }
-        self.name_unsearched(&unconfirmed);
+        self.name_unsearched(ctx, &unconfirmed);
         is_legal
     }
 
     /// Judges and enters the cycles, if their search ended. Returns whether all are legal.
-    pub(crate) fn of_cycles(&mut self, searched: Option<Cycles<'_>>) -> bool {
+    fn enter_cycles(&mut self, ctx: &Context<'_>, searched: Result<Cycles<'c>, String>) -> bool {
         let (mut verdict, mut is_legal) = (Verdict::Unknown, true);
-        if let Some(Cycles { found, given_up }) = searched {
+        if let Some(Cycles { found, given_up }) = self.coverage.noted("cycles", searched) {
             verdict = if given_up.is_some() { Verdict::Unknown } else { Verdict::Valid };
             for (rule, cases) in found {
-                let found = judge::judged(self.ctx, &rule, cases, &BTreeMap::new());
-                let is_asked = self.ctx.options.rules.looks_for(rule.entry.name);
-                is_legal &= found.is_legal() || (!is_asked && self.ctx.history.is_shrunk());
+                let Some(found) =
+                    self.coverage.guarded("cycles", || judge::of_search(ctx, rule, cases))
+                else {
+                    verdict = verdict.and(Verdict::Unknown);
+                    continue;
+                };
+                let is_asked = ctx.options.rules.looks_for(found.name());
+                is_legal &= found.is_legal() || (!is_asked && ctx.history.is_shrunk());
                 if is_asked {
-                    verdict = verdict.and(self.enter(&rule, "cycles", found));
+                    verdict = verdict.and(self.enter(ctx, "cycles", found));
                 }
             }
             given_up.into_iter().for_each(|why| self.coverage.reason("cycle-search-timeout", why));
         }
-        self.report.analyses.insert("cycles".into(), verdict);
+        self.analyses.insert("cycles".into(), verdict);
         is_legal
     }
 
     /// Enters what the specification says of the topic-partitions that no rule accuses. Only a history that `is_legal` so far has a note
     /// about those that were not searched.
-    pub(crate) fn of_specification(
+    fn enter_specification(
         &mut self,
-        found: Option<Result<Found, String>>,
+        ctx: &Context<'_>,
+        found: Option<Result<Judged<'c>, String>>,
         is_legal: bool,
     ) {
-        let rule = &impossible_answer::RULE;
-        let Some(found) = found.and_then(|found| self.coverage.noted(rule.entry.name, found))
-        else {
+        let name = impossible_answer::RULE.entry.name;
+        let Some(found) = found.and_then(|found| self.coverage.noted(name, found)) else {
             return;
         };
         if is_legal {
-            self.name_unsearched(&found.unsearched);
+            self.name_unsearched(ctx, &found.unsearched);
         }
-        if found.count() > 0 {
-            let verdict = self.enter(rule, rule.entry.name, found);
-            self.report.analyses.insert(rule.entry.name.into(), verdict);
+        if found.whole.count > 0 {
+            let verdict = self.enter(ctx, name, found);
+            self.analyses.insert(name.into(), verdict);
         }
     }
 
     /// Returns the verdict of the analysis. Open cases become reasons of the whole.
-    fn enter(&mut self, rule: &Rule, analysis: &str, found: Found) -> Verdict {
-        let Some(first) = found.listed.first() else { return Verdict::Valid };
-        open::ask(self.ctx, rule, &found, self.coverage);
-        let (count, violations, places) =
-            (found.count(), found.violations(), found.places(self.ctx.history));
-        let (judgement, text) = if violations > 0 {
-            (Judgement::Violation, first.ruling.rule.clone())
-        } else {
-            together(&found.listed)
-        };
-        let example = |Listed { mut example, ruling, .. }| {
-            example.abridge();
-            // Beside violations, each other case says why it is not one.
-            if violations > 0 && ruling.judgement != Judgement::Violation {
-                example.sentence +=
-                    &format!(" This case is {}: {}", ruling.judgement.as_str(), ruling.rule);
-            }
-            example
-        };
-        let anomaly = Anomaly {
-            count,
-            violations,
-            judgement,
-            rule: text,
-            title: rule.entry.title.into(),
-            analysis: analysis.into(),
-            examples: found.listed.into_iter().map(example).collect(),
-            places,
-            harmless: false,
-        };
-        self.report.anomalies.insert(rule.entry.name.into(), anomaly);
-        if violations > 0 { Verdict::Invalid } else { Verdict::Valid }
+    fn enter(&mut self, ctx: &Context<'_>, analysis: &'static str, found: Judged<'c>) -> Verdict {
+        let verdict = if found.is_violated() { Verdict::Invalid } else { Verdict::Valid };
+        if found.whole.count > 0 {
+            open::ask(ctx, &found, &mut self.coverage);
+            self.anomalies.push((analysis, found));
+        }
+        verdict
     }
 
-    fn name_unsearched(&mut self, all: &[(Unsearched, KeyId)]) {
+    fn name_unsearched(&mut self, ctx: &Context<'_>, all: &[(Unsearched, KeyId)]) {
         for (why, text) in [
             (Unsearched::TooLarge, "there is too much to search for an execution of Kafka"),
             (Unsearched::OverBudget, "the search for an execution of Kafka used up its budget"),
@@ -127,22 +167,11 @@ impl Entries<'_> {
         ] {
             let mut ids = BTreeSet::new();
             ids.extend(all.iter().filter(|(own, _)| *own == why).map(|(_, id)| *id));
-            let names = Vec::from_iter(ids.into_iter().map(|id| self.ctx.key(id)));
+            let names = Vec::from_iter(ids.into_iter().map(|id| ctx.key(id)));
             let note = format!("Only the rules checked {}: {text}.", words::list_some(&names, 8));
             self.coverage.notes.extend((!names.is_empty()).then_some(note));
         }
     }
-}
-
-/// What makes all cases legal, each reason once. Nothing is documented to allow them all where one of them is unspecified.
-fn together(listed: &[Listed]) -> (Judgement, String) {
-    let mut seen = BTreeSet::new();
-    let rules = listed.iter().map(|one| one.ruling.rule.as_str()).filter(|rule| seen.insert(*rule));
-    let is_allowed = listed.iter().all(|one| one.ruling.judgement == Judgement::Allowed);
-    (
-        if is_allowed { Judgement::Allowed } else { Judgement::Unspecified },
-        Vec::from_iter(rules).join(" "),
-    )
 }
 
 /// Draws the conclusion and writes headline and story.

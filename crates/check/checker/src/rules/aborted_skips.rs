@@ -4,7 +4,7 @@
 //! poll returns records on both sides of an offset that was acknowledged to a transaction that failed or has no outcome, unless the
 //! log may have lost or removed that record. The walk misses this, since the sends of failed operations are not in the version order.
 
-use super::{Case, Cases, Tally};
+use super::{Case, Cases, Description, Tally};
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::observations::{Recorder, moves, reads_count, writes_count};
@@ -51,7 +51,7 @@ pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             && ctx.promises.isolation(history, *row) == Some(IsolationLevel::ReadUncommitted)
             && moves(history, *row).is_empty()
     };
-    let mut tally = Tally::new(ctx, super::int_poll_skip::RULE);
+    let mut tally = Tally::new();
     for row in history.client_rows(reads_count, |kind| kind == Kind::Ok).filter(sees_all) {
         for group in history.polled(row).filter(|group| group.consecutive_from().is_none()) {
             let (id, key) = (group.key, ctx.index.key(group.key));
@@ -72,17 +72,21 @@ pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
         }
     }
-    tally.told(move |(row, (id, offset), (slot, writer))| {
-        let (around, fault) = ctx.fault_around(row);
-        let text = format!(
-            "{} uses read_uncommitted but skipped {}{around}, which {} wrote {}.",
-            capital(&ctx.op(row)),
-            ctx.placed(id, slot, Some(offset)),
-            ctx.op(writer),
-            if history.kind(writer) == Kind::Fail { "before it was aborted" } else { "there" },
-        );
-        let mut example = ctx.example(id, slot, Some(offset), [writer, row], text);
-        example.fault = fault;
-        example
-    })
+    tally.told(
+        move |(row, (id, offset), (slot, writer))| {
+            Description::of_record(ctx, id, slot, Some(offset))
+                .send(writer)
+                .breach(row)
+                .fault_at(ctx, row)
+        },
+        move |(row, (id, offset), (slot, writer)), around| {
+            format!(
+                "{} uses read_uncommitted but skipped {}{around}, which {} wrote {}.",
+                capital(&ctx.op(row)),
+                ctx.placed(id, slot, Some(offset)),
+                ctx.op(writer),
+                if history.kind(writer) == Kind::Fail { "before it was aborted" } else { "there" },
+            )
+        },
+    )
 }

@@ -4,14 +4,13 @@
 //! # How it is found
 //! From the outages of all topic-partitions (see `facts::outages`): the longest around each fault, and the longest of all.
 
-use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::durations::ns;
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
 use crate::facts::outages::Outage;
 use crate::observations::ends_producer;
-use crate::report::Example;
 use crate::words::{self, duration};
 use perjury_history::F;
 use perjury_model::faults::Fault;
@@ -36,7 +35,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (outages, limit) = (ctx.outages(), ns(ctx.promises.budgets.gap_ms.unwrap_or(30_000)));
     let of_faults =
         ctx.model.faults.timeline().iter().map(|fault| (Some(fault), outages.during(fault)));
-    let (mut tally, mut counted) = (Tally::new(ctx, RULE), BTreeSet::new());
+    let (mut tally, mut counted) = (Tally::new(), BTreeSet::new());
     for (fault, outage) in of_faults.chain([(None, outages.worst())]) {
         if let Some(outage) =
             outage.filter(|outage| ms(outage.ns) > ms(limit) && counted.insert(*outage))
@@ -44,10 +43,21 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(0, None, &[]).weight(-outage.ns), (fault, outage));
         }
     }
-    tally.told(|(fault, outage)| example(ctx, fault, outage))
+    tally.told(
+        move |(fault, outage)| describe(ctx, fault, outage),
+        move |(fault, outage), _| sentence(ctx, fault, outage),
+    )
 }
 
-fn example(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> Example {
+fn describe(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> Description {
+    let ended = fault.and_then(|fault| ended_producer(ctx, fault.id));
+    Description::of_partition(&ctx.key(outage.key()), None)
+        .breach(ended.map(|(row, _)| row))
+        .lasting(outage.ns)
+        .during(fault)
+}
+
+fn sentence(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> String {
     let (key, long) = (ctx.key(outage.key()), duration(outage.ns));
     let mut text = match fault {
         Some(Fault { id, f, .. }) => {
@@ -57,18 +67,14 @@ fn example(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> Example 
             format!("No send to {key} succeeded for {long}, from {} on.", duration(outage.began()))
         }
     };
-    let fault = fault.map(|fault| fault.id);
-    let ended = fault.and_then(|fault| ended_producer(ctx, fault));
+    let ended = fault.and_then(|fault| ended_producer(ctx, fault.id));
     if let Some((row, code)) = ended {
         let send = words::capital(&ctx.op(row));
         text += &format!(
             " {send} ended with {code}, after which its idempotent producer could not continue."
         );
     }
-    lasting(
-        Example { fault, ..ctx.note(Some(&key), None, ended.map(|(row, _)| row), text) },
-        outage.ns,
-    )
+    text
 }
 
 /// The first send that ended its producer between a fault and the next one: the row of its completion, and the error.

@@ -4,7 +4,10 @@
 //! # How it is found
 //! From the exits of the processes that Perjury started (see `perjury_model::brokers`). In a watch, restarts are the operator's own.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover, Rule,
+    Since, Tally,
+};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -30,18 +33,15 @@ pub(super) const RULE: Rule = Rule {
 const BAD_DISK: &str = "Its disk was full or damaged by a fault, and a broker shuts down when it has no usable log directory (KIP-112).";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for crash in ctx.model.brokers.crashes().iter().filter(|_| !ctx.around.is_watch) {
         let excuse = crash.bad_disk.map(|row| Excuse::unspecified(BAD_DISK, Event::Fault(row)));
         tally.add(Case::new(crash.row, None, &[crash.row]).excuse(excuse), crash);
     }
-    tally.told(|&Crash { row, node, exit, ref last_error, .. }| {
+    tally.told(move |&Crash {row, exit, ref last_error, ..}| {let exit = Particulars::Exit { code: exit.code, signal: exit.signal };
+Description::default().breach(row).with(exit).logged(last_error.as_deref())}, move |&Crash {node, exit, ref last_error, ..}, _| {
         let logged = last_error.as_ref().map(|error| format!(" The last error that it logged was {error}."));
         let logged = logged.unwrap_or_default();
         let when = words::duration(i64::try_from(exit.at_ns).unwrap_or(i64::MAX));
-        let mut example = ctx.note(None, None, [row], format!("Broker {node} went down {when} into the run ({exit}), although no fault had stopped that process.{logged}"));
-        example.more.extend([("exit_code".into(), exit.code.into()), ("signal".into(), exit.signal.into())]);
-        example.logged.clone_from(last_error);
-        example
-    })
+        format!("Broker {node} went down {when} into the run ({exit}), although no fault had stopped that process.{logged}")})
 }

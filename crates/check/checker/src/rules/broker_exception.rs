@@ -4,10 +4,11 @@
 //! # How it is found
 //! From the stack traces in the history (see `perjury_model::brokers`). Each class and place is a finding of its own.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::brokers;
 use crate::facts::Context;
-use crate::report::Owner;
 use perjury_model::brokers::Exception;
 use std::collections::BTreeSet;
 
@@ -27,16 +28,17 @@ pub(crate) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (mut tally, mut seen) = (Tally::new(ctx, RULE), BTreeSet::new());
+    let (mut tally, mut seen) = (Tally::new(), BTreeSet::new());
     for one in ctx.model.brokers.exceptions() {
         let is_repeated = !seen.insert(signature(one));
         tally.add(Case::new(one.row, None, &[one.row]).weight(is_repeated.into()), one);
     }
-    tally.told(|one| {
-        let mut example = ctx.note(None, None, [one.row], sentence(one));
-        example.finding = Some(Owner::Finding(signature(one)));
-        example
-    })
+    tally.told(
+        move |one| {
+            Description::default().breach(one.row).with(Particulars::Exception(signature(one)))
+        },
+        move |one, _| sentence(one),
+    )
 }
 
 pub(crate) fn signature(one: &Exception) -> String {

@@ -5,7 +5,7 @@
 //! From the last output of the driver, or from the thread in which librdkafka got a signal (see `observations::witness`). A process
 //! that ends in any other way leaves the run unknown.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::clients;
 use crate::facts::Context;
 use perjury_report::catalogue::published::LIBRDKAFKA;
@@ -26,15 +26,18 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for crash in &ctx.around.witnessed.crashes {
         tally.add(Case::new(crash.row, None, &[crash.row]), crash);
     }
-    tally.told(|crash| {
-        let driven = ctx.history.driven_library().unwrap_or("the library");
-        let library = if crash.is_librdkafka { LIBRDKAFKA } else { driven };
-        let last = crash.last_response.iter().map(|last| format!(" {}", last.sentence()));
-        let ended = format!("The process ended inside {library} with \"{}\".", crash.message);
-        ctx.note(None, None, [crash.row], [ended].into_iter().chain(last).collect())
-    })
+    tally.told(
+        move |crash| Description::default().breach(crash.row),
+        move |crash, _| {
+            let driven = ctx.history.driven_library().unwrap_or("the library");
+            let library = if crash.is_librdkafka { LIBRDKAFKA } else { driven };
+            let last = crash.last_response.iter().map(|last| format!(" {}", last.sentence()));
+            let ended = format!("The process ended inside {library} with \"{}\".", crash.message);
+            [ended].into_iter().chain(last).collect()
+        },
+    )
 }

@@ -4,25 +4,27 @@
 //! # How it is found
 //! From the row that the recorder writes when it kills a driver that leaves its pings unanswered.
 
-use super::{Case, Cases, Rule, Tally, client_crash};
+use super::{Case, Cases, Description, Rule, Tally, client_crash};
 use crate::catalogue::clients;
 use crate::facts::Context;
 
 pub(super) const RULE: Rule = Rule { entry: &clients::CLIENT_FREEZE, detect, ..client_crash::RULE };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for freeze in &ctx.around.witnessed.freezes {
         tally.add(Case::new(freeze.row, None, &[freeze.row]), freeze);
     }
-    tally.told(|freeze| {
-        let library = ctx.history.driven_library().unwrap_or("the library");
-        let sentences = [
-            Some(format!("The process of {library} stopped answering.")),
-            freeze.stack.first().map(|frame| format!("It was at {frame}.")),
-            freeze.last_response.as_ref().map(|last| last.sentence()),
-        ];
-        let text = Vec::from_iter(sentences.into_iter().flatten()).join(" ");
-        ctx.note(None, None, [freeze.row], text)
-    })
+    tally.told(
+        move |freeze| Description::default().breach(freeze.row),
+        move |freeze, _| {
+            let library = ctx.history.driven_library().unwrap_or("the library");
+            let sentences = [
+                Some(format!("The process of {library} stopped answering.")),
+                freeze.stack.first().map(|frame| format!("It was at {frame}.")),
+                freeze.last_response.as_ref().map(|last| last.sentence()),
+            ];
+            Vec::from_iter(sentences.into_iter().flatten()).join(" ")
+        },
+    )
 }

@@ -12,7 +12,8 @@
 //! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
+    Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -98,7 +99,7 @@ pub(super) fn regression(
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (before, seen) in answers(ctx) {
         if let Some((low, proof, excuse)) = regression(ctx, before, seen) {
             tally.add(
@@ -109,22 +110,17 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(seen, low, proof)| {
+    tally.told(move |(seen, _, proof)| Description::of_partition(&seen.at.1, seen.offset).between(proof, seen.row).fault_at(ctx, seen.row), move |(seen, low, proof), around| {
         let Committed { at: (group, key), row, offset, .. } = seen;
-        let (around, fault) = ctx.fault_around(*row);
-        let returned =
+                let returned =
             offset.map_or_else(|| "no offset at all".into(), |at| format!("offset {at}"));
         let is_answer = ctx.history.op(proof) == Op::Committed;
         let before =
             if is_answer { "An offset fetch had returned" } else { "A client had committed" };
-        let text = format!(
+        format!(
             "{before} offset {low} of {key}{} ({}). Afterwards, {} returned {returned}{around}.",
             super::of_group(group),
             ctx.op(proof),
             ctx.op(*row),
-        );
-        let mut example = ctx.note(Some(key), *offset, [proof, *row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

@@ -4,7 +4,9 @@
 //! # How it is found
 //! The reader of printed files looks each offset up, once it knows which part of a dump may be stale. One case for each printed record.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 use perjury_history::printed::{HiddenRead, Remark};
@@ -25,7 +27,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::MarkerRead(read) = remark else { continue };
         tally.add(
@@ -33,10 +35,8 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (*row, read),
         );
     }
-    tally.told(move |(row, HiddenRead { key, file, offset, .. })| {
-        let text = format!(
+    tally.told(move |(row, HiddenRead {key, offset, ..})| Description::of_partition(key, Some(*offset)).breach(row), move |(_, HiddenRead {key, file, offset, ..}), _| {
+        format!(
             "The reader of {file} received a record at offset {offset} of {key}, where the dump has a transaction marker."
-        );
-        ctx.note(Some(key), Some(*offset), [row], text)
-    })
+        )})
 }

@@ -7,17 +7,16 @@
 //! differing key is a case if another record of the topic-partition came with a matching one, which shows that both use the
 //! same encoding.
 
+use super::description::SENT_TO;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Promise,
+    Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::observations::{Field, RecordKey, reads_count};
-use crate::report::Example;
 use perjury_history::{KeyId, RecordsRef};
-use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
@@ -39,7 +38,7 @@ pub(super) const RULE: Rule = Rule {
 type Details<'a> = (usize, KeyId, Slot, Option<i64>, &'a str);
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     if ctx.history.record_metas().any(|meta| meta.corrupt.is_some()) {
         for i in ctx.index.data_completions().filter(|i| reads_count(ctx.history.f(*i))) {
             ctx.history.polled(i).for_each(|group| look(ctx, i, group, &mut tally));
@@ -48,11 +47,11 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if ctx.history.says(Field::RecordKey) {
         other_keys(ctx, &mut tally);
     }
-    tally.told(move |case| example(ctx, case))
+    tally.told(move |case| describe(ctx, case), move |case, around| sentence(ctx, case, around))
 }
 
 /// Records that came with another key than they were sent with.
-fn other_keys<'a>(ctx: &Context<'a>, tally: &mut Tally<'a, Details<'a>>) {
+fn other_keys<'a>(ctx: &Context<'a>, tally: &mut Tally<Details<'a>>) {
     let mut differing: BTreeMap<KeyId, Vec<(Slot, Option<i64>)>> = BTreeMap::new();
     let mut intact = BTreeSet::new();
     ctx.for_each_meta(|id, offset, value, meta| {
@@ -76,12 +75,7 @@ fn other_keys<'a>(ctx: &Context<'a>, tally: &mut Tally<'a, Details<'a>>) {
     }
 }
 
-fn look<'a>(
-    ctx: &Context<'a>,
-    i: usize,
-    group: RecordsRef<'a>,
-    tally: &mut Tally<'a, Details<'a>>,
-) {
+fn look<'a>(ctx: &Context<'a>, i: usize, group: RecordsRef<'a>, tally: &mut Tally<Details<'a>>) {
     for (offset, value, meta) in group.with_metas() {
         let Some(what) = meta.and_then(|meta| meta.corrupt.as_deref()) else { continue };
         if ctx.history.is_foreign_record(&ctx.history.value(value)) {
@@ -96,19 +90,26 @@ fn look<'a>(
     }
 }
 
-fn example(ctx: &Context<'_>, (row, id, slot, offset, what): Details<'_>) -> Example {
-    let key = ctx.index.key(id);
-    let writer = key.writer(slot);
-    let sender = writer.map_or_else(String::new, |w| format!(" by {}", ctx.op(w)));
-    let (around, fault) = ctx.fault_around(row);
-    let mut example = ctx.example(id, slot, offset, writer.into_iter().chain([row]), String::new());
-    example.more.insert("corrupt".into(), json!(what));
-    let difference = crate::details::meant_for(&example).map_or_else(
+/// The topic-partition that an intact record was sent to, if that is what its consumer found wrong with it.
+fn meant_for(what: &str) -> Option<&str> {
+    what.strip_prefix(SENT_TO)
+}
+
+fn describe(ctx: &Context<'_>, (row, id, slot, offset, what): Details<'_>) -> Description {
+    let particulars = match meant_for(what) {
+        Some(other) => Particulars::MeantFor(other.to_owned()),
+        None => Particulars::Changed(what.to_owned()),
+    };
+    let record = Description::of_record(ctx, id, slot, offset).with(particulars);
+    record.send(ctx.index.key(id).writer(slot)).breach(row).fault_at(ctx, row)
+}
+
+fn sentence(ctx: &Context<'_>, (row, id, slot, offset, what): Details<'_>, around: &str) -> String {
+    let sender =
+        ctx.index.key(id).writer(slot).map_or_else(String::new, |w| format!(" by {}", ctx.op(w)));
+    let difference = meant_for(what).map_or_else(
         || format!("its {what} is not what was sent{sender}"),
         |other| format!("it was sent to {other}"),
     );
-    example.sentence =
-        format!("{} {}{around}; {difference}.", ctx.read_by(row), ctx.placed(id, slot, offset));
-    example.fault = fault;
-    example
+    format!("{} {}{around}; {difference}.", ctx.read_by(row), ctx.placed(id, slot, offset))
 }

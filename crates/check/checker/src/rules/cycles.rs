@@ -13,16 +13,17 @@
 //!
 //! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Rule,
+    Since, Tally,
+};
 use crate::catalogue::{self, Clause, Entry};
 use crate::facts::Context;
 use crate::facts::dependencies;
 use crate::facts::suspicions::edges::Doubts;
 use crate::names;
 use crate::options::Contract;
-use crate::report::Example;
 use perjury_linear::Budget;
-use serde_json::json;
 use std::collections::BTreeMap;
 
 pub(super) fn rule(entry: &'static Entry) -> Rule {
@@ -62,28 +63,26 @@ pub(crate) fn search<'c>(ctx: &'c Context<'c>, budget: &mut dyn Budget) -> Cycle
     let doubts =
         Doubts::about(ctx, of_cycles.chain(findings.exists.iter().flat_map(|one| &one.ops)));
     let mut all = BTreeMap::new();
-    let mut note = |name: &'static str, excuse, example: Example| {
+    let mut note = |name: &'static str, excuse, ops: &[u64], particulars, sentence: &str| {
         let Some(rule) = catalogue::entry(name).map(rule) else { return };
-        let (_, tally) = all.entry(name).or_insert_with(|| (rule, Tally::new(ctx, rule)));
-        let rows = Vec::from_iter(example.ops.iter().filter_map(|op| usize::try_from(*op).ok()));
-        tally.add(Case::new(0, None, &rows).excuse(excuse), example);
+        let (_, tally) = all.entry(name).or_insert_with(|| (rule, Tally::new()));
+        let rows = Vec::from_iter(ops.iter().filter_map(|event| ctx.history.row_at(*event)));
+        let details = Details { rows: rows.clone(), particulars, sentence: sentence.to_owned() };
+        tally.add(Case::new(0, None, &rows).excuse(excuse), details);
     };
     for cycle in &findings.cycles {
-        let mut example = example(ctx, &cycle.sentence, &cycle.ops);
-        example.more.insert("steps".into(), json!(cycle.steps));
-        note(cycle.name, doubts.among(&cycle.ops), example);
+        let steps = Particulars::Cycle(cycle.steps.clone());
+        note(cycle.name, doubts.among(&cycle.ops), &cycle.ops, steps, &cycle.sentence);
     }
     for exists in &findings.exists {
-        let mut example = example(ctx, &exists.sentence, &exists.ops);
-        example.more.insert("not".into(), json!(exists.not));
-        example.more.insert("size".into(), json!(exists.size));
-        // Of a large one only some operations are listed.
+        let component = Particulars::Component { not: exists.not, size: exists.size };
         let unlisted = || doubts.anywhere().filter(|_| exists.ops.len() < exists.size);
-        note(exists.name, doubts.among(&exists.ops).or_else(unlisted), example);
+        let excuse = doubts.among(&exists.ops).or_else(unlisted);
+        note(exists.name, excuse, &exists.ops, component, &exists.sentence);
     }
     if findings.is_empty && ctx.options.contract == Contract::Jepsen {
         let text = "No operation depends on another or follows it in real time.";
-        note("empty-transaction-graph", None, example(ctx, text, &[]));
+        note("empty-transaction-graph", None, &[], Particulars::None, text);
     }
     let given_up = findings.given_up.first().map(|g| {
         format!(
@@ -91,7 +90,9 @@ pub(crate) fn search<'c>(ctx: &'c Context<'c>, budget: &mut dyn Budget) -> Cycle
             g.name, g.size
         )
     });
-    let found = all.into_values().map(|(rule, tally)| (rule, tally.told(|example| example)));
+    let found = all
+        .into_values()
+        .map(|(rule, tally)| (rule, tally.told(|one| describe(ctx, one), |one, _| one.sentence)));
     Cycles { found: found.collect(), given_up }
 }
 
@@ -103,13 +104,17 @@ pub(crate) struct Cycles<'c> {
     pub(crate) given_up: Option<String>,
 }
 
-fn example(ctx: &Context<'_>, sentence: &str, ops: &[u64]) -> Example {
-    let ops: Vec<u64> =
-        ops.iter().filter_map(|event| Some(ctx.history.row_at(*event)? as u64)).collect();
-    let last = ops.iter().max().and_then(|row| usize::try_from(*row).ok());
-    let fault = last.and_then(|row| ctx.fault_around(row).1);
-    let sentence = sentence.to_owned();
-    Example { sentence, ops, fault, ..Example::default() }
+/// A cycle. The search words it, because only the search knows why each step holds.
+#[derive(Clone)]
+struct Details {
+    rows: Vec<usize>,
+    particulars: Particulars,
+    sentence: String,
+}
+
+fn describe(ctx: &Context<'_>, Details { rows, particulars, .. }: Details) -> Description {
+    let last = rows.iter().copied().max();
+    Description::default().also(rows).with(particulars).fault_over(ctx, last.as_slice())
 }
 
 #[cfg(test)]

@@ -13,7 +13,8 @@
 //! shows all leaders and faults, and none of them can have deposed one.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
+    Tally,
 };
 use crate::catalogue::durability;
 use crate::cold::Gather;
@@ -70,7 +71,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 /// Answers that put the beginning of a log below a deletion.
 fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (observed, deleted) = (ctx.observed(), Deleted::all(ctx));
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for ends in &observed.ends {
         let highest =
             deleted.get(ends.key.as_str()).and_then(|all| all.furthest_before(ends.invoked));
@@ -89,19 +90,14 @@ fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(ends, beginning, below, deletion)| {
-        let (around, fault) = ctx.fault_around(ends.row);
-        let text = format!(
+    tally.told(move |(ends, beginning, _, deletion)| Description::of_partition(&ends.key, Some(beginning)).between(deletion, ends.row).fault_at(ctx, ends.row), move |(ends, beginning, below, deletion), around| {
+                format!(
             "{} deleted the records of {} below offset {below}; {}, asked afterwards, was told that the log begins at offset \
              {beginning}{around}.",
             capital(&ctx.op(deletion)),
             ends.key,
             ctx.op(ends.row),
-        );
-        let mut example = ctx.note(Some(&ends.key), Some(beginning), [deletion, ends.row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }
 
 /// The rows since which a consumer has held its topic-partitions.
@@ -136,7 +132,7 @@ fn read<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if by_key.is_empty() {
         return Cases::default();
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut moved: BTreeMap<Process, Held> = BTreeMap::new();
     for row in 0..ctx.history.len() {
         let Some(process) = ctx.history.process(row).filter(|p| p.is_client()) else { continue };
@@ -172,18 +168,13 @@ fn read<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             _ => {}
         }
     }
-    tally.told(move |(id, slot, offset, (deletion, below), since, row)| {
-        let (around, fault) = ctx.fault_around(row);
-        let key = ctx.key(id);
-        let text = format!(
+    tally.told(move |(id, slot, offset, (deletion, _), since, row)| {let assigned = ctx.history.pair(since).unwrap_or(since);
+Description::of_record(ctx, id, slot, Some(offset)).promise(deletion).also([assigned]).breach(row).fault_at(ctx, row)}, move |(id, slot, offset, (deletion, below), _, row), around| {
+                let key = ctx.key(id);
+        format!(
             "{} deleted the records of {key} below offset {below}; {}, whose consumer was assigned afterwards, still received {}{around}.",
             capital(&ctx.op(deletion)),
             ctx.op(row),
             ctx.placed(id, slot, Some(offset)),
-        );
-        let assigned = ctx.history.pair(since).unwrap_or(since);
-        let mut example = ctx.example(id, slot, Some(offset), [deletion, assigned, row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

@@ -1,6 +1,7 @@
 //! What a rule says of itself. Nothing has a default, and the judgement knows a rule only by this.
 
-use super::cases::{Case, Cases};
+use super::cases::Case;
+use super::kept::Cases;
 use crate::catalogue::Entry;
 use crate::facts::Context;
 use crate::facts::premises::Premise;

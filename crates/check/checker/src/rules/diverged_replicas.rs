@@ -6,7 +6,9 @@
 //! before it (KIP-101). And an epoch has one leader, which writes each offset once. A case is a pair of batches that breaks either rule,
 //! once for each offset. Dumps that have no batch in common may be of two topics with one name, and are not compared.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::observations::Dump;
@@ -65,7 +67,7 @@ fn has_one_epoch([(_, a), (_, b)]: Pair<'_>) -> bool {
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (mut tally, mut counted) = (Tally::new(ctx, RULE), BTreeSet::new());
+    let (mut tally, mut counted) = (Tally::new(), BTreeSet::new());
     let dumps = &ctx.history.printed.dumps;
     for (at, one) in dumps.iter().enumerate() {
         let key = &one[0].1.key;
@@ -95,21 +97,28 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
         }
     }
-    tally.told(move |(pair @ [(_, a), (_, b)], common, offset)| {
-        let of = |batch: &Batch| match batch.leader_epoch {
-            Some(epoch) => format!("{} (leader epoch {epoch})", batch.file),
-            None => batch.file.clone(),
-        };
-        let why = match common[0].1.first {
-            later if later > offset => format!("both have the same batch at offset {later}"),
-            _ => "one leader wrote both".into(),
-        };
-        let what = match (is_missing(pair), if a.first < b.first { (a, b) } else { (b, a) }) {
-            (true, (has, lacks)) => format!("{} has a batch and {} has none", has.file, lacks.file),
-            (false, _) => format!("{} and {} have different batches", of(a), of(b)),
-        };
-        let text =
-            format!("At offset {offset} of {}, {what}. Neither is a stale end: {why}.", a.key);
-        ctx.note(Some(&a.key), Some(offset), pair.iter().chain(&common).map(|(row, _)| *row), text)
-    })
+    tally.told(
+        move |(pair @ [(_, a), _], common, offset)| {
+            Description::of_partition(&a.key, Some(offset))
+                .between(pair[0].0, pair[1].0)
+                .also(common.map(|(row, _)| *row))
+        },
+        move |(pair @ [(_, a), (_, b)], common, offset), _| {
+            let of = |batch: &Batch| match batch.leader_epoch {
+                Some(epoch) => format!("{} (leader epoch {epoch})", batch.file),
+                None => batch.file.clone(),
+            };
+            let why = match common[0].1.first {
+                later if later > offset => format!("both have the same batch at offset {later}"),
+                _ => "one leader wrote both".into(),
+            };
+            let what = match (is_missing(pair), if a.first < b.first { (a, b) } else { (b, a) }) {
+                (true, (has, lacks)) => {
+                    format!("{} has a batch and {} has none", has.file, lacks.file)
+                }
+                (false, _) => format!("{} and {} have different batches", of(a), of(b)),
+            };
+            format!("At offset {offset} of {}, {what}. Neither is a stale end: {why}.", a.key)
+        },
+    )
 }

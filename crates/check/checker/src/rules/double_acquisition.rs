@@ -5,7 +5,9 @@
 //! By the states of each record (`perjury_spec::share`): one case for each delivery that returns before the member with the previous one
 //! has begun to acknowledge it, and so soon that neither a lock nor a request can have timed out.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -27,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
         let Breach::HeldTwice(first, second) = breach else { continue };
         let rows = [sent, first.row, second.row];
@@ -36,8 +38,6 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (key, offset, rows),
         );
     }
-    tally.told(move |(key, offset, rows @ [_, first, second])| {
-        let text = format!("Two members held offset {offset} of {key} at once, from {} and {}, before its lock could expire.", ctx.op(first), ctx.op(second));
-        ctx.note(Some(key), Some(offset), rows, text)
-    })
+    tally.told(move |(key, offset, rows @ [_, first, second])| Description::of_partition(key, Some(offset)).also([rows[0]]).between(first, second), move |(key, offset, [_, first, second]), _| {
+        format!("Two members held offset {offset} of {key} at once, from {} and {}, before its lock could expire.", ctx.op(first), ctx.op(second))})
 }

@@ -10,7 +10,8 @@
 //! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
+    Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -37,7 +38,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (mut tally, mut counted) = (Tally::new(ctx, RULE), BTreeSet::new());
+    let (mut tally, mut counted) = (Tally::new(), BTreeSet::new());
     for [first, second] in ctx.observed().ownership.assigned_twice() {
         if !has_left(ctx, first, second.row) && counted.insert((first.row, &first.key)) {
             let rows = [first.row, second.row];
@@ -45,9 +46,8 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(case, (first, second, second.generation.unwrap_or_default()));
         }
     }
-    let found = tally.told(move |(one, other, generation)| {
-        let (around, fault) = ctx.fault_around(other.row);
-        let text = format!(
+    let found = tally.told(move |(one, other, _)| Description::of_partition(&one.key, None).between(one.row, other.row).fault_at(ctx, other.row), move |(one, other, generation), around| {
+                format!(
             "Within generation {generation}, {} was assigned both to member {} ({}) and to member {} ({}){}{around}.",
             one.key,
             one.member,
@@ -55,11 +55,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             other.member,
             ctx.op(other.row),
             super::of_group(&one.group),
-        );
-        let mut example = ctx.note(Some(&one.key), None, [one.row, other.row], text);
-        example.fault = fault;
-        example
-    });
+        )});
     found.before(overlapping(ctx))
 }
 
@@ -83,7 +79,7 @@ fn has_left(ctx: &Context<'_>, owner: &Assignment, by: usize) -> bool {
 /// Members that kept reading what had been assigned to another.
 fn overlapping<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut found = BTreeSet::new();
     for overlap in &observed.overlaps {
         if found.insert((overlap.assignment, &overlap.member)) {
@@ -97,10 +93,10 @@ fn overlapping<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |overlap| {
+    tally.told(move |overlap| {let given = &observed.ownership.assignments()[overlap.assignment];
+Description::of_partition(&given.key, None).between(given.row, overlap.row).fault_at(ctx, overlap.row)}, move |overlap, around| {
         let given = &observed.ownership.assignments()[overlap.assignment];
-        let (around, fault) = ctx.fault_around(overlap.row);
-        let text = format!(
+                format!(
             "{} was assigned to member {} in generation {} ({}); {}, more than 3 s later, returned records of it to \
              member {}, which had it from generation {} and was not told otherwise{around}.",
             given.key,
@@ -110,9 +106,5 @@ fn overlapping<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             ctx.op(overlap.row),
             overlap.member,
             overlap.generation,
-        );
-        let mut example = ctx.note(Some(&given.key), None, [given.row, overlap.row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

@@ -10,7 +10,8 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Promise,
+    Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -20,12 +21,10 @@ use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::premises::OF_COPIES;
 use crate::facts::suspicions::writes;
 use crate::observations::{Recorder, is_renamed, writes_count};
-use crate::report::Example;
 use crate::words;
 use perjury_history::Claim;
 use perjury_history::{KeyId, MopRef};
 use rustc_hash::FxHashMap;
-use serde_json::json;
 use std::cell::LazyCell;
 
 pub(super) const RULE: Rule = Rule {
@@ -109,7 +108,7 @@ fn has_more_copies(ctx: &Context<'_>, key: &KeyIndex, slot: Slot, sends: &[usize
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (sends, dumped) = (sends(ctx), super::duplicate_sequence::repetitions(ctx));
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for fates in ctx.fates() {
         let (id, key) = (fates.id, ctx.index.key(fates.id));
         let repeated = LazyCell::new(|| last_repeated(ctx, key));
@@ -158,12 +157,11 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told_together(move |all| {
-        let seen = Observations::collect(ctx, all.iter().flat_map(|case| offsets(ctx, *case)));
-        all.into_iter()
-            .map(|case| example(ctx, &seen, case, sends.get(&case).map(Vec::len)))
-            .collect()
-    })
+    tally.told_with_observations(
+        |case| offsets(ctx, case),
+        |case, seen| describe(ctx, seen, case),
+        move |case, seen, around| sentence(ctx, seen, case, sends.get(&case).map(Vec::len), around),
+    )
 }
 
 fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {
@@ -173,13 +171,29 @@ fn offsets(ctx: &Context<'_>, (id, slot): (KeyId, Slot)) -> Vec<(KeyId, i64)> {
     places.into_iter().map(|place| (id, key.offset_at(place))).collect()
 }
 
-fn example(
+/// How many copies of a record are named.
+const NAMED_MAX: usize = 4;
+
+fn describe(ctx: &Context<'_>, seen: &Observations, (id, slot): (KeyId, Slot)) -> Description {
+    let key = ctx.index.key(id);
+    let offsets = Vec::from_iter(offsets(ctx, (id, slot)).into_iter().map(|(_, offset)| offset));
+    let shown = offsets.iter().filter_map(|at| seen.get(id, *at, slot).row());
+    let shown = Vec::from_iter(shown.take(NAMED_MAX));
+    let case = Description::of_record(ctx, id, slot, offsets.first().copied())
+        .send(key.writer(slot).or(key.open_writer(slot)))
+        .also(shown.iter().copied())
+        .breach(shown.last().copied());
+    let rows = case.operations.clone();
+    case.with(Particulars::Copies(offsets)).fault_over(ctx, &rows)
+}
+
+fn sentence(
     ctx: &Context<'_>,
     seen: &Observations,
     (id, slot): (KeyId, Slot),
     sends: Option<usize>,
-) -> Example {
-    const NAMED_MAX: usize = 4;
+    around: &str,
+) -> String {
     let key = ctx.index.key(id);
     let places: Vec<i64> = offsets(ctx, (id, slot)).into_iter().map(|(_, o)| o).collect();
     let named: Vec<String> = places
@@ -195,19 +209,11 @@ fn example(
         Some(row) => format!(", sent once by {}", ctx.op(row)),
         None => String::new(),
     };
-    let shown = places.iter().filter_map(|o| seen.get(id, *o, slot).row()).take(NAMED_MAX);
-    let rows: Vec<usize> =
-        key.writer(slot).or(key.open_writer(slot)).into_iter().chain(shown).collect();
-    let (around, fault) = ctx.fault_over(&rows);
-    let text = format!(
+    format!(
         "Value {} of {}{sender}{around}, appears {}{}.",
         ctx.quoted(key, slot),
         ctx.key(id),
         words::list(&named),
         if places.len() > NAMED_MAX { " and elsewhere" } else { "" },
-    );
-    let mut example = ctx.example(id, slot, places.first().copied(), rows, text);
-    example.more.insert("offsets".into(), json!(places));
-    example.fault = fault;
-    example
+    )
 }

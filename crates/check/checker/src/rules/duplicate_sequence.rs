@@ -5,7 +5,9 @@
 //! Follows each producer through each dump; one case for each offset at which such a batch begins. Sequence numbers wrap after 2³¹ − 1.
 //! A broker that has forgotten a producer accepts any sequence number, and it forgets one by the timestamp of its last batch.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -88,7 +90,7 @@ pub(super) fn repetitions<'a>(ctx: &Context<'a>) -> Repetitions<'a> {
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for ((key, offset), (pair, excuse)) in repetitions(ctx) {
         tally.add(
             Case::new(pair[1].0, ctx.key_named(key), &[pair[0].0, pair[1].0])
@@ -97,16 +99,14 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             pair,
         );
     }
-    tally.told(move |[(first, before), (second, batch)]| {
+    tally.told(move |[(first, _), (second, batch)]| Description::of_partition(&batch.key, Some(batch.first)).between(*first, *second), move |[(_, before), (_, batch)], _| {
         let (id, epoch) = batch.producer.unwrap_or_default();
-        let text = format!(
+        format!(
             "In {}, the batches at offsets {} and {} of {} both have sequence number {} of producer id {id} in its epoch {epoch}.",
             batch.file,
             before.first,
             batch.first,
             batch.key,
             batch.sequence.max(before.sequence).unwrap_or_default()
-        );
-        ctx.note(Some(&batch.key), Some(batch.first), [*first, *second], text)
-    })
+        )})
 }

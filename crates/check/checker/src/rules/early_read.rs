@@ -15,7 +15,8 @@
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -23,7 +24,6 @@ use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Sign, Slot};
 use crate::facts::suspicions::ends::former_leader;
 use crate::observations::{Field, LAST_STABLE};
-use crate::report::Example;
 use perjury_history::{IsolationLevel, KeyId, Process};
 use rustc_hash::FxHashMap;
 use std::cell::OnceCell;
@@ -118,7 +118,7 @@ impl Reads<'_> {
 }
 
 /// Values that were read past a record of a transaction that was still open.
-fn behind_open(reads: &Reads<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'_, Details>) {
+fn behind_open(reads: &Reads<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<Details>) {
     let (ctx, history) = (reads.ctx, reads.ctx.history);
     // The transaction seen so far whose commit was invoked last: the time, its row, and the place of its record.
     let mut open: Option<(i64, usize, u32)> = None;
@@ -146,7 +146,7 @@ fn behind_open(reads: &Reads<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'
 }
 
 /// Values that were read at or above a last stable offset that was reported afterwards; the first for each answer.
-fn above_stable(reads: &Reads<'_>, tally: &mut Tally<'_, Details>) {
+fn above_stable(reads: &Reads<'_>, tally: &mut Tally<Details>) {
     let ctx = reads.ctx;
     let mut asked: Vec<_> = ctx.observed().ends.iter().collect();
     asked.order_by_key(|e| e.invoked);
@@ -195,7 +195,7 @@ struct Reached {
 type Details = (KeyId, Slot, usize, Before);
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let reads = Reads { ctx, later: OnceCell::new() };
     let has_commits = ctx.history.says(Field::CommitAt);
     for (id, key) in ctx.index.keys() {
@@ -220,28 +220,28 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         }
     }
     above_stable(&reads, &mut tally);
-    tally.told(move |case| example(ctx, case))
+    tally.told(
+        move |(id, slot, read, before)| {
+            Description::of_record(ctx, id, slot, None).between(read, before.row())
+        },
+        move |(id, slot, read, before), _| sentence(ctx, (id, slot, read, before)),
+    )
 }
 
-fn example(ctx: &Context<'_>, (id, slot, read, before): Details) -> Example {
-    let (row, why) = match before {
-        Before::Send(sent) => (sent, format!("but {} sent it only afterwards", ctx.op(sent))),
+fn sentence(ctx: &Context<'_>, (id, slot, read, before): Details) -> String {
+    let why = match before {
+        Before::Send(sent) => format!("but {} sent it only afterwards", ctx.op(sent)),
         Before::Commit(writer, early) => {
             let after = crate::words::duration(early);
-            (writer, format!("but {} invoked its commit only {after} later", ctx.op(writer)))
+            format!("but {} invoked its commit only {after} later", ctx.op(writer))
         }
         Before::Open(writer, offset) => {
-            let open = ctx.op(writer);
-            (writer, format!("but {open}, which has a record at offset {offset}, was still open"))
+            format!("but {}, which has a record at offset {offset}, was still open", ctx.op(writer))
         }
         Before::Stable(ends, stable) => {
             let asked = ctx.op(ends);
-            (
-                ends,
-                format!("but {asked}, asked afterwards, reported a last stable offset of {stable}"),
-            )
+            format!("but {asked}, asked afterwards, reported a last stable offset of {stable}")
         }
     };
-    let text = format!("{} {}, {why}.", ctx.read_by(read), ctx.placed(id, slot, None));
-    ctx.example(id, slot, None, [read, row], text)
+    format!("{} {}, {why}.", ctx.read_by(read), ctx.placed(id, slot, None))
 }

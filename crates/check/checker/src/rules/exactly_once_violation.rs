@@ -19,8 +19,8 @@
 //! - *Committed without its outputs*: see `missing_outputs`.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-    Unit, digest, missing_outputs,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
+    Since, Tally, Unit, digest, missing_outputs,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -28,7 +28,6 @@ use crate::facts::expiry::{expired, is_moved};
 use crate::facts::index::{Sign, Slot};
 use crate::facts::trace::outcome;
 use crate::observations::{Offsets, asked_offsets};
-use crate::report::Example;
 use perjury_history::{IsolationLevel, KeyId, Kind, Scalar};
 use perjury_spec::trace::Outcome;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,12 +66,12 @@ type At = (KeyId, Slot);
 type Output = ((KeyId, Scalar), usize);
 
 /// Outputs that were read, in words.
-type Received = BTreeMap<(KeyId, Scalar), String>;
+type Received = BTreeMap<(KeyId, Scalar), At>;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 enum Details {
     /// The input, and two outputs in words with the rows of their operations.
-    Twice(At, (String, usize), (String, usize)),
+    Twice(At, (At, usize), (At, usize)),
     /// The input, and the operation that committed this position beyond it.
     Never(At, usize, i64),
 }
@@ -98,9 +97,9 @@ fn find(ctx: &Context<'_>, (id, value): &(KeyId, Scalar)) -> Option<At> {
 }
 
 /// An output in words, if it was read.
-fn received(ctx: &Context<'_>, output: &(KeyId, Scalar)) -> Option<String> {
+fn received(ctx: &Context<'_>, output: &(KeyId, Scalar)) -> Option<At> {
     let (id, slot) = find(ctx, output)?;
-    ctx.index.key(id).first_read(slot).map(|_| ctx.placed(id, slot, None))
+    ctx.index.key(id).first_read(slot).map(|_| (id, slot))
 }
 
 fn flows<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Flow> {
@@ -144,7 +143,7 @@ fn derived<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if ctx.observed().derived.is_empty() {
         return Cases::default();
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let flows = flows(ctx);
     let exposed = exposed(ctx);
     for (group, flow) in &flows {
@@ -152,7 +151,7 @@ fn derived<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         twice(ctx, (group, flow), &counted, &mut tally);
         never(ctx, (group, flow), &mut tally);
     }
-    tally.told(move |case| example(ctx, &case))
+    tally.told(move |case| describe(ctx, &case), move |case, _| sentence(ctx, &case))
 }
 
 /// The records of aborted transactions that read_committed consumers received.
@@ -167,7 +166,7 @@ fn exposed(ctx: &Context<'_>) -> Received {
             if level == Some(IsolationLevel::ReadCommitted)
                 && key.writer(slot).is_some_and(is_aborted)
             {
-                all.insert((id, ctx.value(key, slot)), ctx.placed(id, slot, None));
+                all.insert((id, ctx.value(key, slot)), (id, slot));
             }
         }
     }
@@ -179,12 +178,12 @@ fn after_aborts(
     ctx: &Context<'_>,
     (group, flow): (&str, &Flow),
     exposed: &Received,
-    tally: &mut Tally<'_, Details>,
+    tally: &mut Tally<Details>,
 ) -> BTreeSet<At> {
     let mut counted = BTreeSet::new();
     for (input, failed) in &flow.failed {
         let mut aborted =
-            failed.iter().filter_map(|(output, row)| Some((exposed.get(output)?.clone(), *row)));
+            failed.iter().filter_map(|(output, row)| Some((*exposed.get(output)?, *row)));
         let Some(first) = aborted.next() else { continue };
         let others = flow
             .outputs
@@ -207,7 +206,7 @@ fn twice(
     ctx: &Context<'_>,
     (group, flow): (&str, &Flow),
     counted: &BTreeSet<At>,
-    tally: &mut Tally<'_, Details>,
+    tally: &mut Tally<Details>,
 ) {
     for (input, outputs) in flow.several().filter(|(input, _)| !counted.contains(input)) {
         let at = (group.to_owned(), ctx.key(input.0));
@@ -263,7 +262,7 @@ fn was_moved(ctx: &Context<'_>, key: &str, from: usize, until: usize) -> bool {
     ctx.moving(ctx.history.process(until), from..until).iter().any(|row| is_moved(ctx, key, *row))
 }
 
-fn never(ctx: &Context<'_>, (group, flow): (&str, &Flow), tally: &mut Tally<'_, Details>) {
+fn never(ctx: &Context<'_>, (group, flow): (&str, &Flow), tally: &mut Tally<Details>) {
     for (id, (end, row)) in &flow.consumed {
         let key = ctx.index.key(*id);
         let own = (*id, Slot(0))..=(*id, Slot(u32::MAX));
@@ -297,33 +296,35 @@ fn never(ctx: &Context<'_>, (group, flow): (&str, &Flow), tally: &mut Tally<'_, 
     }
 }
 
-fn example(ctx: &Context<'_>, case: &Details) -> Example {
-    let placed = |at: At| ctx.placed(at.0, at.1, None);
-    let (input, rows, text) = match case {
-        Details::Twice(input, one, other) => {
-            let text = format!(
-                "{} was processed twice: {} produced {} from it, and {} produced {}; consumers read both.",
-                crate::words::capital(&placed(*input)),
-                ctx.op(one.1),
-                one.0,
-                ctx.op(other.1),
-                other.0,
-            );
-            (*input, vec![one.1, other.1], text)
-        }
-        Details::Never(input, row, end) => {
-            let position = format!("position {end} of {}", ctx.key(input.0));
-            let text = format!(
-                "{} was skipped: {} committed {position}, which says that it was processed, but no operation produced \
-                 anything from it.",
-                crate::words::capital(&placed(*input)),
-                ctx.op(*row),
-            );
-            (*input, vec![*row], text)
-        }
+fn describe(ctx: &Context<'_>, case: &Details) -> Description {
+    let ((id, slot), first, second) = match case {
+        Details::Twice(input, one, other) => (*input, one.1, Some(other.1)),
+        Details::Never(input, row, _) => (*input, *row, None),
     };
-    let (_, fault) = ctx.fault_around(rows[0]);
-    let mut example = ctx.example(input.0, input.1, None, rows, text);
-    example.fault = fault;
-    example
+    Description::of_record(ctx, id, slot, None).promise(first).breach(second).fault_at(ctx, first)
+}
+
+fn sentence(ctx: &Context<'_>, case: &Details) -> String {
+    let placed = |(id, slot): At| crate::words::capital(&ctx.placed(id, slot, None));
+    match case {
+        Details::Twice(input, one, other) => format!(
+            "{} was processed twice: {} produced {} from it, and {} produced {}; consumers read both.",
+            placed(*input),
+            ctx.op(one.1),
+            placed_output(ctx, one.0),
+            ctx.op(other.1),
+            placed_output(ctx, other.0),
+        ),
+        Details::Never(input, row, end) => format!(
+            "{} was skipped: {} committed position {end} of {}, which says that it was processed, but no operation produced \
+             anything from it.",
+            placed(*input),
+            ctx.op(*row),
+            ctx.key(input.0),
+        ),
+    }
+}
+
+fn placed_output(ctx: &Context<'_>, (id, slot): At) -> String {
+    ctx.placed(id, slot, None)
 }

@@ -5,7 +5,9 @@
 //! By the states of each record (`perjury_spec::share`): one case for each record with a delivery count above the limit, or with a delivery
 //! after as many confirmed releases as the limit.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -27,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
         let Breach::BeyondLimit(one) = breach else { continue };
         tally.add(
@@ -37,9 +39,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (key, offset, sent, one),
         );
     }
-    tally.told(move |(key, offset, sent, one)| {
+    tally.told(move |(key, offset, sent, one)| Description::of_partition(key, Some(offset)).send(sent).breach(one.row), move |(key, offset, _, one), _| {
         let (limit, poll) = (sharing::limits(ctx).deliveries, ctx.op(one.row));
-        let text = format!("Offset {offset} of {key} had used up its deliveries (group.share.delivery.count.limit={limit}), and {poll} received it again with the count {}.", one.count);
-        ctx.note(Some(key), Some(offset), [sent, one.row], text)
-    })
+        format!("Offset {offset} of {key} had used up its deliveries (group.share.delivery.count.limit={limit}), and {poll} received it again with the count {}.", one.count)})
 }

@@ -9,8 +9,8 @@
 //! is at more offsets than they can explain. A tombstone is a case only at the offset that a failed operation got for it.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally, Unit, digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise,
+    Prover, Rule, Since, Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -19,7 +19,6 @@ use crate::facts::excuse::{Excuse, Lookalike};
 use crate::facts::index::{Sign, Slot};
 use crate::facts::suspicions::writes::{Writer, failed_read};
 use crate::facts::trace::outcome;
-use crate::report::Example;
 use perjury_history::{Claim, KeyId, Kind, MopRef};
 use perjury_spec::trace::Outcome;
 use rustc_hash::FxHashMap;
@@ -126,7 +125,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 }
 
 fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let sends = sends(ctx);
     if sends.is_empty() {
         return Cases::default();
@@ -188,13 +187,21 @@ fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         });
     }
-    tally.told(move |case| example(ctx, case))
+    tally.told(move |case| describe(ctx, case), move |case, around| sentence(ctx, case, around))
 }
 
 /// The reader, what it read where, and the send that failed.
 type Details = (usize, KeyId, Slot, Option<i64>, Option<usize>);
 
-fn example(ctx: &Context<'_>, (reader, id, slot, offset, writer): Details) -> Example {
+fn describe(ctx: &Context<'_>, (reader, id, slot, offset, writer): Details) -> Description {
+    Description::of_record(ctx, id, slot, offset).send(writer).breach(reader).fault_at(ctx, reader)
+}
+
+fn sentence(
+    ctx: &Context<'_>,
+    (reader, id, slot, offset, writer): Details,
+    around: &str,
+) -> String {
     let failed = match writer {
         Some(row) => {
             let error = ctx.history.error(row).map(|e| format!(" ({})", e.code));
@@ -204,13 +211,5 @@ fn example(ctx: &Context<'_>, (reader, id, slot, offset, writer): Details) -> Ex
         }
         None => "its send had failed".into(),
     };
-    let (around, fault) = ctx.fault_around(reader);
-    let text = format!(
-        "{} {}{around}, although {failed}.",
-        ctx.read_by(reader),
-        ctx.placed(id, slot, offset),
-    );
-    let mut example = ctx.example(id, slot, offset, writer.into_iter().chain([reader]), text);
-    example.fault = fault;
-    example
+    format!("{} {}{around}, although {failed}.", ctx.read_by(reader), ctx.placed(id, slot, offset),)
 }

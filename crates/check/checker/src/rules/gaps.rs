@@ -1,20 +1,19 @@
 //! Shared code of truncated-log, stale-read and resurrected-write: each reports one class of the values that polls skipped
 //! (see `facts::passed_over`).
 
-use super::{About, Case, Cases, Rule, Tally};
+use super::{About, Case, Cases, Description, Tally};
 use crate::facts::Context;
 use crate::facts::elections::Reach;
 use crate::facts::passed_over::{Class, Passed};
-use crate::report::Example;
 
 /// The cases of this class, each with its sentence.
 pub(super) fn found<'c>(
     ctx: &'c Context<'c>,
-    rule: Rule,
+
     class: Class,
     sentence: fn(&Context<'_>, &Passed) -> String,
 ) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, rule);
+    let mut tally = Tally::new();
     for passed in ctx.passed().iter().copied().filter(|p| p.class == class) {
         let offset = ctx.index.key(passed.key).first_offset(passed.slot);
         tally.add(
@@ -26,15 +25,14 @@ pub(super) fn found<'c>(
             passed,
         );
     }
-    tally.told(move |case| example(ctx, &case, sentence(ctx, &case)))
+    tally.told(
+        move |case| describe(ctx, &case),
+        move |case, around| format!("{}{around}.", sentence(ctx, &case)),
+    )
 }
 
-/// An example whose sentence begins with these words.
-fn example(ctx: &Context<'_>, passed: &Passed, text: String) -> Example {
-    let (around, fault) = ctx.fault_around(passed.poll);
-    let mut rows = [passed.proof, passed.poll];
-    rows.sort_unstable();
-    let mut example = ctx.example(passed.key, passed.slot, None, rows, format!("{text}{around}."));
-    example.fault = fault;
-    example
+fn describe(ctx: &Context<'_>, &Passed { key, slot, proof, poll, .. }: &Passed) -> Description {
+    Description::of_record(ctx, key, slot, None)
+        .between(proof.min(poll), proof.max(poll))
+        .fault_at(ctx, poll)
 }

@@ -16,7 +16,8 @@
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally, Unit, digest,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover, Rule,
+    Since, Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
 use crate::cold::Order;
@@ -106,7 +107,7 @@ fn unended(dump: &Dump) -> Vec<(Dumped<'_>, Dumped<'_>, i64)> {
 }
 
 fn in_dumps<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (mut tally, mut counted) = (Tally::new(ctx, RULE), BTreeSet::new());
+    let (mut tally, mut counted) = (Tally::new(), BTreeSet::new());
     let declared = ctx.promises.budgets.transaction_ms;
     let mut all: Vec<_> = ctx.history.printed.dumps.iter().flat_map(unended).collect();
     all.order_by_key(|(.., stood)| std::cmp::Reverse(*stood));
@@ -129,8 +130,8 @@ fn in_dumps<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |((from, first), (to, last), stood)| {
-        let text = format!(
+    tally.told(move |((from, first), (to, _), _)| Description::of_partition(&first.key, Some(first.first)).between(*from, *to), move |((_, first), (_, last), stood), _| {
+        format!(
             "In {}, the transaction that producer id {} began at offset {} of {} has no marker, although the batch at offset {} is {} younger.",
             first.file,
             first.producer.unwrap_or_default().0,
@@ -138,9 +139,7 @@ fn in_dumps<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             first.key,
             last.first,
             duration(stood)
-        );
-        ctx.note(Some(&first.key), Some(first.first), [*from, *to], text)
-    })
+        )})
 }
 
 /// A coordinator ends only the transactions in its log, and a fault before this row may have taken the end of that log.
@@ -160,7 +159,7 @@ fn hindrance(ctx: &Context<'_>, key: &str, from: usize, to: usize) -> Option<Exc
 
 fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut since: BTreeMap<&str, (&Ends, bool)> = BTreeMap::new();
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let declared = ctx.promises.budgets.transaction_ms;
     let limit = limit(declared.unwrap_or(TIMEOUT_MS));
     for ends in &ctx.observed().ends {
@@ -194,9 +193,9 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
         }
     }
-    tally.told(move |(first, last, stood)| {
+    tally.told(move |(first, last, _)| Description::of_partition(&last.key, last.figures[LAST_STABLE]).between(first.row, last.row), move |(first, last, stood), _| {
         let offset = last.figures[LAST_STABLE];
-        let text = format!(
+        format!(
             "The last stable offset of {} stayed at {} for {}, from {} to {}, while the high watermark was at {}. The transaction that \
              begins at the last stable offset was open all that time.",
             last.key,
@@ -205,9 +204,7 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             ctx.op(first.row),
             ctx.op(last.row),
             last.figures[HIGH_WATERMARK].unwrap_or_default(),
-        );
-        ctx.note(Some(&last.key), offset, [first.row, last.row], text)
-    })
+        )})
 }
 
 const OTHERS: &str = "Producers that the history does not show may have kept committing this offset in new transactions (KIP-447).";
@@ -217,7 +214,7 @@ fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut refusals = BTreeMap::<_, Vec<&Committed>>::new();
     observed.unstable.iter().for_each(|one| refusals.entry(&one.at).or_default().push(one));
     let answered = BTreeMap::from_iter(observed.committed.iter().map(|one| (&one.at, one.row)));
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (at, all) in refusals {
         let commits = observed.commits.get(at).into_iter().flat_map(|commits| commits.iter());
         let ends = commits.map(|commit| ctx.history.pair(commit.invoked).unwrap_or(usize::MAX));
@@ -245,16 +242,12 @@ fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (first, last, stood),
         );
     }
-    tally.told(move |(first, last, stood)| {
+    tally.told(move |(first, last, _)| Description::of_partition(&last.at.1, None).between(first.row, last.row).with(Particulars::StuckGroup(last.at.0.clone())), move |(first, last, stood), _| {
         let (group, key) = &last.at;
-        let text = format!(
+        format!(
             "Group {group} could not fetch its offset of {key} for {}, from {} to {}: a transaction that commits it was open all that time.",
             duration(stood),
             ctx.op(first.row),
             ctx.op(last.row),
-        );
-        let mut example = ctx.note(Some(key), None, [first.row, last.row], text);
-        example.more.insert("group".into(), group.as_str().into());
-        example
-    })
+        )})
 }

@@ -5,7 +5,7 @@
 //! The reader of printed files looks each offset up, once it knows which part of a dump may be stale. One case for each record that was
 //! printed. An aborted record is legal for a reader with `read_uncommitted`.
 
-use super::{Case, Cases, Tally};
+use super::{Case, Cases, Description, Tally};
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
 use crate::facts::suspicions::writes::{Writer, failed_read};
@@ -15,7 +15,7 @@ use perjury_history::printed::{HiddenRead, Remark};
 const OPEN: &str = "The transaction may have been committed after the dump was made.";
 
 pub(super) fn of_aborted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, super::g1a::RULE);
+    let mut tally = Tally::new();
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::AbortedRead(read) = remark else { continue };
         let own = read.read_committed.map(|is| if is { ReadCommitted } else { ReadUncommitted });
@@ -32,13 +32,11 @@ pub(super) fn of_aborted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (*row, read),
         );
     }
-    tally.told(move |(row, HiddenRead { key, file, offset, marker, .. })| {
+    tally.told(move |(row, HiddenRead {key, offset, ..})| Description::of_partition(key, Some(*offset)).breach(row), move |(_, HiddenRead {key, file, offset, marker, ..}), _| {
         let end = marker.map_or("no marker for its transaction".into(), |at| {
             format!("the ABORT marker of its transaction at offset {at}")
         });
-        let text = format!(
+        format!(
             "The reader of {file} received offset {offset} of {key}, although the dump has {end}."
-        );
-        ctx.note(Some(key), Some(*offset), [row], text)
-    })
+        )})
 }

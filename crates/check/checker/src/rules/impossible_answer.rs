@@ -5,12 +5,11 @@
 //! By a search in the specification (see `facts::executions`), one case for each topic-partition. Nearly every violation is such an
 //! answer too, so this rule is asked last, and only about topic-partitions in which the others have found nothing.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::executions::Refutations;
 use crate::observations::is_client;
-use crate::report::Example;
 use perjury_spec::Refutation;
 
 pub(crate) const RULE: Rule = Rule {
@@ -30,19 +29,27 @@ pub(crate) const RULE: Rule = Rule {
 };
 
 pub(crate) fn cases<'c>(ctx: &'c Context<'c>, refutations: &Refutations) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for &(id, result) in refutations {
         let Ok(refutation @ Refutation { row, offset, .. }) = result else { continue };
         tally.add(Case::new(row, id, &[row]).offset(offset), (id, refutation));
     }
-    tally.told(|(id, refutation)| example(ctx, &ctx.key(id), refutation))
+    tally.told(
+        move |(id, refutation)| {
+            Description::of_partition(&ctx.key(id), refutation.offset)
+                .breach(refutation.row)
+                .fault_at(ctx, refutation.row)
+        },
+        move |(id, refutation), around| sentence(ctx, &ctx.key(id), refutation, around),
+    )
 }
 
-fn example(
+fn sentence(
     ctx: &Context<'_>,
     key: &str,
     Refutation { row, why, offset, .. }: Refutation,
-) -> Example {
+    around: &str,
+) -> String {
     let is_final = ctx.around.final_read.as_ref().is_some_and(|read| read.end == row);
     let last = match () {
         () if is_client(ctx.history, row) => ctx.op(row),
@@ -50,9 +57,5 @@ fn example(
         () => format!("event {}", ctx.history.index(row)),
     };
     let at = offset.map(|offset| format!("at offset {offset}, ")).unwrap_or_default();
-    let (around, fault) = ctx.fault_around(row);
-    let text = format!(
-        "No execution of Kafka gives all the answers on {key} up to {last}{around}: {at}{why}."
-    );
-    Example { fault, ..ctx.note(Some(key), offset, [row], text) }
+    format!("No execution of Kafka gives all the answers on {key} up to {last}{around}: {at}{why}.")
 }

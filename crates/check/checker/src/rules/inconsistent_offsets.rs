@@ -17,8 +17,8 @@
 
 use super::observe::Observations;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Promise,
+    Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -26,10 +26,8 @@ use crate::facts::elections::Reach;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::observations::{self, writes_count};
 use crate::options::Contract;
-use crate::report::Example;
 use crate::words;
 use perjury_history::{Claim, KeyId, Kind, Scalar};
-use serde_json::json;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -72,7 +70,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if !durable {
         seen = Observations::collect(ctx, all().map(|(id, (index, _))| (id, offset(id, index))));
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (id, (index, slots)) in all() {
         let polled = |s: &&u32| seen.get(id, offset(id, index), Slot(**s)).polled.is_some();
         let lost = || {
@@ -107,14 +105,12 @@ fn shown(key: &KeyIndex, slots: &[u32]) -> Option<usize> {
     })
 }
 
-fn told<'c>(ctx: &'c Context<'c>, tally: Tally<'c, Details>) -> Cases<'c> {
-    tally.told_together(|all| {
-        let seen = Observations::collect(
-            ctx,
-            all.iter().map(|one| (one.key, ctx.index.key(one.key).offset_at(one.index))),
-        );
-        all.iter().map(|case| example(ctx, &seen, case)).collect()
-    })
+fn told<'c>(ctx: &'c Context<'c>, tally: Tally<Details>) -> Cases<'c> {
+    tally.told_with_observations(
+        |case| vec![(case.key, ctx.index.key(case.key).offset_at(case.index))],
+        |case, seen| describe(ctx, seen, &case),
+        |case, seen, around| sentence(ctx, seen, &case, around),
+    )
 }
 
 /// The offsets that transactions without a commit were told, and at which the log has another value.
@@ -122,7 +118,7 @@ fn uncommitted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if ctx.options.contract != Contract::Kafka || !ctx.promises.has_transactions {
         return Cases::default();
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let rows =
         ctx.history.client_rows(writes_count, |kind| matches!(kind, Kind::Fail | Kind::Info));
     for row in rows.filter(|row| ctx.promises.atomic(ctx.history.f(*row))) {
@@ -157,7 +153,7 @@ fn uncommitted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 }
 
 /// The peek that returned an unexpected value, and the source of the expected one.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Peeked {
     key: KeyId,
     offset: i64,
@@ -177,7 +173,7 @@ fn looks(ctx: &Context<'_>) -> impl Iterator<Item = (KeyId, i64, Scalar, usize)>
 }
 
 fn peeked<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     // The value at each offset that anybody peeked at; nothing once the offset has a case.
     let mut known: BTreeMap<(KeyId, i64), Option<(Scalar, usize)>> = BTreeMap::new();
     for (id, offset, value, row) in looks(ctx) {
@@ -206,11 +202,24 @@ fn peeked<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let case = Case::new(row, id, &rows).offset(Some(offset)).since(None).until(None);
         tally.add(case.excuse(excuse), Peeked { key: id, offset, expected, given: (value, row) });
     }
-    tally.told(move |case| peeked_example(ctx, &case))
+    tally.told(
+        move |case| describe_peeked(ctx, case),
+        move |case, around| peeked_sentence(ctx, &case, around),
+    )
 }
 
-fn peeked_example(ctx: &Context<'_>, case: &Peeked) -> Example {
-    let (around, fault) = ctx.fault_around(case.given.1);
+fn describe_peeked(
+    ctx: &Context<'_>,
+    Peeked { key, offset, expected, given }: Peeked,
+) -> Description {
+    Description::of_partition(&ctx.key(key), Some(offset))
+        .promise(expected.1)
+        .breach(given.1)
+        .fault_at(ctx, given.1)
+        .with(Particulars::Rivals(vec![expected.0, given.0]))
+}
+
+fn peeked_sentence(ctx: &Context<'_>, case: &Peeked, around: &str) -> String {
     let key = ctx.key(case.key);
     let before = match case.expected.1 {
         Some(row) => {
@@ -218,50 +227,44 @@ fn peeked_example(ctx: &Context<'_>, case: &Peeked) -> Example {
         }
         None => format!("the log has value {} there", words::value(&case.expected.0)),
     };
-    let text = format!(
+    format!(
         "{} saw value {} at offset {} of {key}{around}, but {before}.",
         words::capital(&ctx.op(case.given.1)),
         words::value(&case.given.0),
         case.offset,
-    );
-    let rows = case.expected.1.into_iter().chain([case.given.1]);
-    let mut example = ctx.note(Some(&key), Some(case.offset), rows, text);
-    example.more.insert("values".into(), json!([case.expected.0, case.given.0]));
-    example.fault = fault;
-    example
+    )
 }
 
-fn example(ctx: &Context<'_>, seen: &Observations, case: &Details) -> Example {
-    const NAMED_MAX: usize = 4;
+/// How many of the values at one offset are named.
+const NAMED_MAX: usize = 4;
+
+fn describe(ctx: &Context<'_>, seen: &Observations, case: &Details) -> Description {
+    let key = ctx.index.key(case.key);
+    let (offset, slots) = (key.offset_at(case.index), case.slots.iter().map(|slot| Slot(*slot)));
+    let seen = slots.clone().take(NAMED_MAX).map(|slot| seen.get(case.key, offset, slot));
+    let mut rows = Vec::from_iter(seen.flat_map(|one| one.sent.into_iter().chain(one.polled)));
+    let values = slots.map(|slot| ctx.value(key, slot)).collect();
+    let record = Description::of_record(ctx, case.key, Slot(case.slots[0]), Some(offset))
+        .with(Particulars::Rivals(values))
+        .fault_over(ctx, &rows);
+    rows.sort_unstable();
+    let (earliest, latest) = (rows.first().copied(), rows.last().copied());
+    record.promise(earliest).also(rows).breach(latest)
+}
+
+fn sentence(ctx: &Context<'_>, seen: &Observations, case: &Details, around: &str) -> String {
     let key = ctx.index.key(case.key);
     let offset = key.offset_at(case.index);
     let slots: Vec<Slot> = case.slots.iter().map(|s| Slot(*s)).collect();
-    let rows: Vec<usize> = slots
-        .iter()
-        .take(NAMED_MAX)
-        .flat_map(|s| {
-            let seen = seen.get(case.key, offset, *s);
-            seen.sent.into_iter().chain(seen.polled)
-        })
-        .collect();
-    let (around, fault) = ctx.fault_over(&rows);
-    // The distance to the fault is measured from the first value, so it belongs in that value's parentheses.
     let mut when = around.strip_circumfix(" (", ")").map(|when| format!(", {when}"));
     let named = Vec::from_iter(slots.iter().take(NAMED_MAX).map(|slot| {
         let (value, how) = (ctx.quoted(key, *slot), seen.words(ctx, case.key, offset, *slot));
         format!("value {value} ({how}{})", when.take().unwrap_or_default())
     }));
-    let text = format!(
+    format!(
         "Offset {offset} of {} has held {}{}.",
         ctx.key(case.key),
         words::list(&named),
         if slots.len() > NAMED_MAX { ", among others" } else { "" },
-    );
-    let mut rows = rows;
-    rows.sort_unstable();
-    let values: Vec<_> = slots.iter().map(|s| ctx.value(key, *s)).collect();
-    let mut example = ctx.example(case.key, slots[0], Some(offset), rows, text);
-    example.more.insert("values".into(), json!(values));
-    example.fault = fault;
-    example
+    )
 }

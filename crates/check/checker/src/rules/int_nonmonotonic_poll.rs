@@ -26,5 +26,5 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    jumps::polls(ctx, RULE, &ctx.walk.int_poll_back)
+    jumps::polls(ctx, &ctx.walk.int_poll_back)
 }

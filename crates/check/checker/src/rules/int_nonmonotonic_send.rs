@@ -30,5 +30,5 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    jumps::sends(ctx, RULE, &ctx.walk.int_send_back)
+    jumps::sends(ctx, &ctx.walk.int_send_back)
 }

@@ -34,5 +34,5 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    jumps::polls(ctx, RULE, &ctx.walk.int_poll_skip).before(aborted_skips::run(ctx))
+    jumps::polls(ctx, &ctx.walk.int_poll_skip).before(aborted_skips::run(ctx))
 }

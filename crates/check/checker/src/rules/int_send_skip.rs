@@ -24,5 +24,5 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    jumps::sends(ctx, RULE, &ctx.walk.int_send_skip)
+    jumps::sends(ctx, &ctx.walk.int_send_skip)
 }

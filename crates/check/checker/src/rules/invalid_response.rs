@@ -4,7 +4,10 @@
 //! # How it is found
 //! The proxy checks each response, and records the invalid ones. `observations::witness` sets aside those that a fault explains.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since,
+    Tally,
+};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::words;
@@ -26,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for one in &ctx.around.witnessed.invalid_responses {
         let key = one.response.key.as_deref().and_then(|name| ctx.key_named(name));
         // An offset that was acknowledged twice may follow from a cause that was proved for the record at that offset.
@@ -36,13 +39,19 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         };
         tally.add(Case::new(one.row, key, &[one.row]).about(about), one);
     }
-    tally.told(|one| {
-        let InvalidResponse { key, offsets, count, .. } = &one.response;
-        let more = match count {
-            0 | 1 => String::new(),
-            _ => format!(" So did {}.", words::counted(count - 1, "later one", "later ones")),
-        };
-        let sentence = format!("{}.{more}", words::capital(&one.response.to_string()));
-        ctx.note(key.as_deref(), offsets.first().map(|[first, _]| *first), [one.row], sentence)
-    })
+    tally.told(
+        move |one| {
+            let InvalidResponse { key, offsets, .. } = &one.response;
+            let offset = offsets.first().map(|[first, _]| *first);
+            Description { partition: key.clone(), offset, ..Description::default() }.breach(one.row)
+        },
+        move |one, _| {
+            let count = one.response.count;
+            let more = match count {
+                0 | 1 => String::new(),
+                _ => format!(" So did {}.", words::counted(count - 1, "later one", "later ones")),
+            };
+            format!("{}.{more}", words::capital(&one.response.to_string()))
+        },
+    )
 }

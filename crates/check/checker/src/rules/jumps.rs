@@ -1,62 +1,64 @@
-//! Turns the jumps that the walk found into examples with sentences.
+//! Turns the jumps that the walk found into cases.
 
-use super::{About, Case, Cases, Rule, Tally};
+use super::{About, Case, Cases, Description, Particulars, Tally};
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
 use crate::facts::walk::Jump;
-use crate::report::Example;
 use crate::words;
-use serde_json::json;
+use std::borrow::Borrow;
 
-fn tally<'c>(
+/// The cases of these jumps, which are kept by reference if the walk has them.
+fn cases<'c, J: Borrow<Jump> + Clone + Send + Sync + 'c>(
     ctx: &'c Context<'c>,
-    rule: Rule,
-    jumps: &[Jump],
+    jumps: impl IntoIterator<Item = J>,
     excuse: &dyn Fn(&Jump) -> Option<Excuse>,
-) -> Tally<'c, Jump> {
-    let mut tally = Tally::new(ctx, rule);
-    for jump in jumps {
+    sentence: fn(&Context<'_>, &Jump) -> String,
+) -> Cases<'c> {
+    let mut tally = Tally::new();
+    for kept in jumps {
+        let jump: &Jump = kept.borrow();
         let rows = [jump.before as usize, jump.row as usize];
-        let about = if jump.delta > 1 { About::Skipped(jump) } else { About::Reversed(jump) };
+        let records = [jump.from, jump.to];
+        let about = if jump.delta > 1 {
+            let between = ctx.between(jump);
+            About::Skipped { records, places: [between.start, between.end] }
+        } else {
+            About::Reversed(records)
+        };
         let case = Case::new(rows[1], jump.key, &rows).about(about);
-        tally.add(case.excuse(excuse(jump)).weight(-jump.delta.abs()), *jump);
+        tally.add(case.excuse(excuse(jump)).weight(-jump.delta.abs()), kept);
     }
-    tally
+    tally.told(
+        move |jump| describe(ctx, jump.borrow()),
+        move |jump, around| format!("{}{around}.", sentence(ctx, jump.borrow())),
+    )
 }
 
 /// The cases of jumps between polled records. A skip is also excused if all that was skipped may be gone by then, or may have been lost
 /// legally.
-pub(super) fn polls<'c>(ctx: &'c Context<'c>, rule: Rule, jumps: &[Jump]) -> Cases<'c> {
+pub(super) fn polls<'c>(ctx: &'c Context<'c>, jumps: &'c [Jump]) -> Cases<'c> {
     let gone = |jump: &Jump| {
         (jump.delta > 1 && (ctx.is_removing || ctx.may_lose)).then(|| ctx.skipped(jump))?
     };
-    let tally = tally(ctx, rule, jumps, &|jump| Excuse::either(jump.excuse, || gone(jump)));
-    tally.told(|jump| example(ctx, &jump, poll_sentence(ctx, &jump)))
+    cases(ctx, jumps, &|jump| Excuse::either(jump.excuse, || gone(jump)), poll_sentence)
 }
 
 /// The cases of jumps between sends.
-pub(super) fn sends<'c>(ctx: &'c Context<'c>, rule: Rule, jumps: &[Jump]) -> Cases<'c> {
-    tally(ctx, rule, jumps, &|jump| jump.excuse)
-        .told(|jump| example(ctx, &jump, send_sentence(ctx, &jump)))
+pub(super) fn sends<'c, J: Borrow<Jump> + Clone + Send + Sync + 'c>(
+    ctx: &'c Context<'c>,
+    jumps: impl IntoIterator<Item = J>,
+) -> Cases<'c> {
+    cases(ctx, jumps, &|jump| jump.excuse, send_sentence)
 }
 
-fn example(ctx: &Context<'_>, jump: &Jump, mut sentence: String) -> Example {
-    let (around, fault) = ctx.fault_around(jump.row as usize);
-    sentence.push_str(&around);
-    sentence.push('.');
-    let rows = [jump.before as usize, jump.row as usize];
-    let mut example = ctx.example(jump.key, jump.to.0, jump.to.1, rows, sentence);
-    let table = ctx.index.key(jump.key);
-    let values = [ctx.value(table, jump.from.0), ctx.value(table, jump.to.0)];
-    example.more.insert("delta".into(), json!(jump.delta));
-    example.more.insert("values".into(), json!(values));
-    let skipped = skipped(ctx, jump);
-    if !skipped.is_empty() {
-        example.more.insert("skipped".into(), json!(skipped));
-    }
-    example.fault = fault;
-    example
+fn describe(ctx: &Context<'_>, jump: &Jump) -> Description {
+    let (table, row) = (ctx.index.key(jump.key), jump.row as usize);
+    let values = [jump.from.0, jump.to.0].map(|slot| ctx.value(table, slot));
+    Description::of_record(ctx, jump.key, jump.to.0, jump.to.1)
+        .between(jump.before as usize, row)
+        .with(Particulars::Jump { delta: jump.delta, values, skipped: skipped(ctx, jump) })
+        .fault_at(ctx, row)
 }
 
 /// The first sixteen values between the two in the version order.

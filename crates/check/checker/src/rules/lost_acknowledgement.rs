@@ -6,7 +6,8 @@
 //! delivered again.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
+    Tally,
 };
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
@@ -29,7 +30,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for Shared { key, offset, record: Record { deliveries, .. }, .. } in sharing::records(ctx) {
         let unreported = |one: &Delivery| {
             Some((
@@ -45,11 +46,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(case, (key, offset, rows));
         }
     }
-    tally.told(move |(key, offset, rows @ [_, ended, again])| {
+    tally.told(move |(key, offset, rows @ [_, ended, again])| Description::of_partition(key, Some(offset)).also([rows[0]]).between(ended, again), move |(key, offset, [_, ended, again]), _| {
         let (ended, again) = (ctx.op(ended), ctx.op(again));
-        let text = format!(
+        format!(
             "The client reported no outcome for offset {offset} of {key} in {ended}, and {again} received that record again."
-        );
-        ctx.note(Some(key), Some(offset), rows, text)
-    })
+        )})
 }

@@ -6,7 +6,10 @@
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since,
+    Tally,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
@@ -16,7 +19,6 @@ use crate::facts::losses::wrote_all;
 use crate::facts::premises::OF_LOSS;
 use crate::facts::retention::{Beginning, Shown};
 use crate::observations::seeks;
-use crate::report::Example;
 use crate::words::capital;
 use perjury_history::KeyId;
 use rustc_hash::FxHashSet;
@@ -44,7 +46,7 @@ type Details = (KeyId, Slot, i64, Beginning);
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let lost: FxHashSet<(KeyId, Slot)> = ctx.lost().iter().map(|l| (l.key, l.slot)).collect();
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for fates in ctx.fates() {
         let (id, key) = (fates.id, ctx.index.key(fates.id));
         let mut counted = FxHashSet::default();
@@ -100,16 +102,27 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |case| example(ctx, case))
+    tally.told(move |case| describe(ctx, case), move |case, around| sentence(ctx, case, around))
 }
 
-fn example(ctx: &Context<'_>, (id, slot, offset, seen): Details) -> Example {
+/// The row which shows that the record was in the log, and whether that is a read.
+fn shown_there(ctx: &Context<'_>, (id, slot, offset, seen): Details) -> (usize, bool) {
     let key = ctx.index.key(id);
-    let (around, fault) = ctx.fault_around(seen.row);
-    let (proof, was) = match (key.first_read(slot), key.writer_at(slot, offset)) {
-        (Some(read), _) if read < seen.row && key.places(slot).len() == 1 => (read, "read by"),
-        (_, writer) => (writer.unwrap_or_default(), "acknowledged by"),
-    };
+    match (key.first_read(slot), key.writer_at(slot, offset)) {
+        (Some(read), _) if read < seen.row && key.places(slot).len() == 1 => (read, true),
+        (_, writer) => (writer.unwrap_or_default(), false),
+    }
+}
+
+fn describe(ctx: &Context<'_>, case @ (id, slot, offset, seen): Details) -> Description {
+    Description::of_record(ctx, id, slot, Some(offset))
+        .between(shown_there(ctx, case).0, seen.row)
+        .fault_at(ctx, seen.row)
+}
+
+fn sentence(ctx: &Context<'_>, (id, slot, offset, seen): Details, around: &str) -> String {
+    let (proof, was_read) = shown_there(ctx, (id, slot, offset, seen));
+    let was = if was_read { "read by" } else { "acknowledged by" };
     let shown = match seen.shown {
         Shown::Reported if ctx.history.process(seen.row).is_some_and(|p| p.is_client()) => {
             format!("{} was told that the log begins at offset {}", ctx.op(seen.row), seen.offset)
@@ -128,12 +141,9 @@ fn example(ctx: &Context<'_>, (id, slot, offset, seen): Details) -> Example {
             )
         }
     };
-    let text = format!(
+    format!(
         "{} was {was} {}; {shown}{around}.",
         capital(&ctx.placed(id, slot, Some(offset))),
         ctx.op(proof),
-    );
-    let mut example = ctx.example(id, slot, Some(offset), [proof, seen.row], text);
-    example.fault = fault;
-    example
+    )
 }

@@ -7,8 +7,8 @@
 //! durable.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally, Unit,
-    digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover,
+    Rule, Since, Tally, Unit, digest,
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
@@ -53,12 +53,10 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let Some(read) = ctx.around.final_read.as_ref().filter(|_| !all.is_empty()) else {
         return Cases::default();
     };
-    let (seen, mut tally) = (returned(ctx, read.begin), Tally::new(ctx, RULE));
+    let (seen, mut tally) = (returned(ctx, read.begin), Tally::new());
     for lost @ &LostLastValue { id, last, instead, .. } in all {
-        let rows = [
-            last.row,
-            instead.and_then(|old| seen.get(&(id, old.slot))).map_or(last.row, |poll| *poll),
-        ];
+        let read = instead.and_then(|old| seen.get(&(id, old.slot)).copied());
+        let rows = [last.row, read.unwrap_or(last.row)];
         let key = ctx.index.key(id);
         let was_read = key.was_polled(last.slot) && !key.was_sent_again(last.slot);
         let excuse = ctx.promises.loss(ctx.acks(last.row)).filter(|_| !was_read);
@@ -75,14 +73,12 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 .until(None)
                 .reach(Reach::Log.if_replicated(ctx.was_replicated(last.row, was_read)))
                 .excuse(excuse),
-            lost,
+            (lost, read),
         );
     }
-    tally.told(move |&LostLastValue { id, record_key: ref name, last, instead }| {
-        let (around, fault) = ctx.fault_near(ctx.history.time(last.row), None);
-        let what = if last.tombstone { "a tombstone for" } else { "the last value of" };
+    tally.told(|(lost, read)| describe(ctx, lost, read), move |(&LostLastValue {id, record_key: ref name, last, instead}, read), around| {
+                let what = if last.tombstone { "a tombstone for" } else { "the last value of" };
         let placed = capital(&ctx.placed(id, last.slot, last.offset));
-        let read = instead.and_then(|old| seen.get(&(id, old.slot)).copied());
         let found = instead.zip(read).map(|(old, read)| {
             let old = ctx.placed(id, old.slot, old.offset);
             let older =
@@ -90,21 +86,25 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             format!("Instead, {} returned {older}: {old}", ctx.op(read))
         });
         let found = found.unwrap_or_else(|| "It returned no value of that key at all".into());
-        let text = format!(
+        format!(
             "{placed} is {what} key {name} and was acknowledged by {}{around}. The final read began afterwards and \
              went past that offset, but did not return the record. {found}.",
             ctx.op(last.row),
-        );
-        let rows = [Some(last.row), instead.map(|old| old.row), read].into_iter().flatten();
-        let mut example = ctx.example(id, last.slot, last.offset, rows, text);
-        example.fault = fault;
-        example.more.insert("record_key".into(), name.as_str().into());
-        if last.tombstone {
- example.more.insert("tombstone".into(), true.into());
+        )})
 }
-        if let Some(offset) = instead.and_then(|old| old.offset) {
-            example.more.insert("older_offset".into(), offset.into());
-        }
-        example
-    })
+
+/// `read` is the poll that returned an older value instead.
+fn describe(ctx: &Context<'_>, lost: &LostLastValue, read: Option<usize>) -> Description {
+    let &LostLastValue { id, ref record_key, last, instead } = lost;
+    let particulars = Particulars::LastValue {
+        record_key: record_key.clone(),
+        is_tombstone: last.tombstone,
+        older_offset: instead.and_then(|old| old.offset),
+    };
+    Description::of_record(ctx, id, last.slot, last.offset)
+        .send(last.row)
+        .also(instead.map(|old| old.row))
+        .breach(read)
+        .with(particulars)
+        .fault_near(ctx, ctx.history.time(last.row), None)
 }

@@ -14,14 +14,16 @@
 //!
 //! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since,
+    Tally,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
 use crate::facts::fates::{Damaged, KeyFates, Proof};
 use crate::facts::index::Slot;
 use crate::facts::premises::OF_LOSS;
-use crate::report::Example;
 use perjury_history::KeyId;
 
 pub(super) const RULE: Rule = Rule {
@@ -40,6 +42,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// A missing record, and the offset that was reached without it.
+#[derive(Clone, Copy)]
 struct Details {
     id: KeyId,
     slot: Slot,
@@ -50,7 +53,7 @@ struct Details {
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut add = |one: Details, excuse| {
         let rows = [one.writer];
         let case =
@@ -82,15 +85,23 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(|one| example(ctx, &one))
+    tally.told(move |one| describe(ctx, one), move |one, around| sentence(ctx, one, around))
 }
 
-fn example(
+fn describe(ctx: &Context<'_>, Details { id, slot, offset, writer, .. }: Details) -> Description {
+    Description::of_record(ctx, id, slot, offset).send(writer).fault_near(
+        ctx,
+        ctx.answered_at(writer, id, slot),
+        None,
+    )
+}
+
+fn sentence(
     ctx: &Context<'_>,
-    &Details { id, slot, offset, writer, was_read, reached }: &Details,
-) -> Example {
+    Details { id, slot, offset, writer, was_read, reached }: Details,
+    around: &str,
+) -> String {
     let key = ctx.index.key(id);
-    let (around, fault) = ctx.fault_near(ctx.answered_at(writer, id, slot), None);
     let elsewhere = match offset {
         Some(offset) if offset < reached => " and went past that offset without it",
         Some(_) => "",
@@ -104,13 +115,10 @@ fn example(
         Some(read) if read.completed => "The final read, which began later",
         _ => "A client, which asked later",
     };
-    let text = format!(
+    format!(
         "{} was acknowledged by {}{around}. {who}, found the end of the log at offset \
          {reached}{elsewhere}. {read}.",
         crate::words::capital(&ctx.placed(id, slot, offset)),
         ctx.op(writer),
-    );
-    let mut example = ctx.example(id, slot, offset, [writer], text);
-    example.fault = fault;
-    example
+    )
 }

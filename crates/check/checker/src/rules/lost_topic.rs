@@ -4,7 +4,9 @@
 //! # How it is found
 //! The watch has recorded what shows that. A case is a record that the ledger has as lost for this reason (see `facts::fates`).
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::{Damaged, Proof};
@@ -27,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let Some(topic) = &ctx.around.watched.lost_topic else { return Cases::default() };
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for fates in ctx.fates() {
         for lost in fates.lost.iter().filter(|one| one.proof == Some(Proof::Topic)) {
             let rows = [lost.writer];
@@ -38,13 +40,17 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(id, Damaged { slot, offset, writer, .. })| {
-        let text = format!(
-            "{} was acknowledged by {}. It is gone, since {}.",
-            capital(&ctx.placed(id, slot, offset)),
-            ctx.op(writer),
-            topic.clause()
-        );
-        ctx.example(id, slot, offset, [writer, topic.row], text)
-    })
+    tally.told(
+        move |(id, Damaged { slot, offset, writer, .. })| {
+            Description::of_record(ctx, id, slot, offset).send(writer).breach(topic.row)
+        },
+        move |(id, Damaged { slot, offset, writer, .. }), _| {
+            format!(
+                "{} was acknowledged by {}. It is gone, since {}.",
+                capital(&ctx.placed(id, slot, offset)),
+                ctx.op(writer),
+                topic.clause()
+            )
+        },
+    )
 }

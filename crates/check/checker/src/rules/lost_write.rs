@@ -17,16 +17,17 @@
 //! A case is sound if the acknowledgement promised durability (the operation's own acks, if recorded), if it was given to this very
 //! operation or the operation is a transaction, and if no other operation sent the same value.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover,
+    Rule, Since, Tally,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::losses::{Lost, bound, excuse};
 use crate::facts::premises::OF_LOSS;
-use crate::report::Example;
 use crate::words::capital;
-use serde_json::json;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -51,9 +52,11 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let (mut tally, mut bounds) = (Tally::new(), BTreeMap::new());
     for case in ctx.lost().iter().copied() {
-        let offset = ctx.index.key(case.key).first_offset(case.slot);
+        let key = ctx.index.key(case.key);
+        let (offset, bound) =
+            (key.first_offset(case.slot), *bounds.entry(case.key).or_insert_with(|| bound(key)));
         tally.add(
             Case::new(case.writer, case.key, &[case.writer])
                 .offset(offset)
@@ -61,23 +64,33 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 .until(case.missed)
                 .reach(Reach::Record)
                 .excuse(excuse(ctx, case.writer)),
-            case,
+            (case, bound),
         );
     }
-    let mut bounds = BTreeMap::new();
-    tally.told(move |case| {
-        let bound = *bounds.entry(case.key).or_insert_with(|| bound(ctx.index.key(case.key)));
-        example(ctx, case, bound)
-    })
+    tally.told(
+        |(case, bound)| describe(ctx, case, bound),
+        |(case, bound), around| sentence(ctx, case, bound, around),
+    )
 }
 
-fn example(ctx: &Context<'_>, case: Lost, bound: Option<(u32, Slot)>) -> Example {
+fn describe(ctx: &Context<'_>, case: Lost, bound: Option<(u32, Slot)>) -> Description {
+    let key = ctx.index.key(case.key);
+    let place = key.first_and_last(case.slot).map(|(first, _)| first);
+    let other = place.and_then(|place| instead(key, place, case.slot));
+    let passed = bound.and_then(|(_, slot)| key.first_read(slot));
+    let visible = place.and_then(|place| ctx.passed_at(key, place));
+    Description::of_record(ctx, case.key, case.slot, place.map(|place| key.offset_at(place)))
+        .send(case.writer)
+        .also(passed)
+        .breach(other.and_then(|slot| key.first_read(slot)).or(passed))
+        .with(other.map_or(Particulars::None, |slot| Particulars::Replaced(ctx.value(key, slot))))
+        .fault_near(ctx, ctx.answered_at(case.writer, case.key, case.slot), visible)
+}
+
+fn sentence(ctx: &Context<'_>, case: Lost, bound: Option<(u32, Slot)>, around: &str) -> String {
     let key = ctx.index.key(case.key);
     let place = key.first_and_last(case.slot).map(|(first, _)| first);
     let offset = place.map(|p| key.offset_at(p));
-    let visible = place.and_then(|place| ctx.passed_at(key, place));
-    let (around, fault) =
-        ctx.fault_near(ctx.answered_at(case.writer, case.key, case.slot), visible);
     let writer = ctx.op(case.writer);
     let what = capital(&ctx.placed(case.key, case.slot, offset));
     let mut text = if ctx.is_ok(case.writer) {
@@ -87,7 +100,7 @@ fn example(ctx: &Context<'_>, case: Lost, bound: Option<(u32, Slot)>) -> Example
             "{what} belongs to {writer}{around}, which must have committed: another of its records was read"
         )
     };
-    let mut ops = vec![case.writer];
+
     if let Some((index, reader)) = bound
         && let Some(read) = key.first_read(reader)
     {
@@ -96,7 +109,6 @@ fn example(ctx: &Context<'_>, case: Lost, bound: Option<(u32, Slot)>) -> Example
         text.push_str(&format!(
             ". Nobody ever received the record, although a consumer read {past}up to offset {reached} ({poll})"
         ));
-        ops.push(read);
     }
     let instead = place.and_then(|p| instead(key, p, case.slot));
     if let Some(other) = instead {
@@ -105,18 +117,11 @@ fn example(ctx: &Context<'_>, case: Lost, bound: Option<(u32, Slot)>) -> Example
             Some(read) => {
                 let poll = ctx.op(read);
                 text.push_str(&format!(". Instead, {poll} found value {value} at offset {at}"));
-                ops.push(read);
             }
             None => text.push_str(&format!(". Value {value} was written at offset {at} as well")),
         }
     }
-    text.push('.');
-    let mut example = ctx.example(case.key, case.slot, offset, ops, text);
-    if let Some(other) = instead {
-        example.more.insert("found_instead".into(), json!(ctx.value(key, other)));
-    }
-    example.fault = fault;
-    example
+    text + "."
 }
 
 /// Another value that is at this place: the one that was read, if any was.

@@ -12,7 +12,9 @@
 //! An application may commit any offset, for example to read something again, even while its client commits automatically. So a case is
 //! sound only if such a client committed its own position, with no explicit offset.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::{Given, missing};
@@ -20,7 +22,6 @@ use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::Slot;
 use crate::observations::{Accepted, Op};
-use crate::report::Example;
 use crate::words::capital;
 use perjury_history::{F, KeyId};
 use std::collections::BTreeMap;
@@ -50,7 +51,7 @@ pub(super) const RULE: Rule = Rule {
 const NAMED: &str = "The application chose the offset of this commit: it may commit any offset, even with enable.auto.commit=true (Kafka \
                      consumer, offsets and consumer position).";
 
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 enum Details<'a> {
     /// The record that no member of the group received.
     Beyond(&'a Accepted, KeyId, Slot, i64),
@@ -91,7 +92,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         return Cases::default();
     }
     let all = ctx.deliveries();
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut accepted: BTreeMap<&(String, String), i64> = BTreeMap::new();
     let mut own: BTreeMap<Identity<'_>, &Accepted> = BTreeMap::new();
     for claim in claims {
@@ -148,7 +149,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             *mine = claim;
         }
     }
-    tally.told(move |case| example(ctx, &case))
+    tally.told(move |case| describe(ctx, case), move |case, around| sentence(ctx, case, around))
 }
 
 /// The first record from one offset on and below another that the group did not receive, if it still existed at this row. `None` if the log
@@ -171,53 +172,42 @@ pub(super) fn left_out(
     Some((key.offset_at(place), key.picked_at(place)))
 }
 
-fn example(ctx: &Context<'_>, case: &Details<'_>) -> Example {
-    match case {
+fn describe(ctx: &Context<'_>, case: Details<'_>) -> Description {
+    let of_offset = |claim: &Accepted| Description::of_partition(&claim.at.1, Some(claim.offset));
+    let (claim, before) = match case {
         Details::Beyond(claim, id, slot, offset) => {
-            let (around, fault) = ctx.fault_around(claim.row);
-            let text = format!(
-                "{} committed offset {} of {}{}{around}, but no member of the group ever received {}.",
-                capital(&ctx.op(claim.row)),
-                claim.offset,
-                claim.at.1,
-                super::of_group(&claim.at.0),
-                ctx.placed(*id, *slot, Some(*offset)),
-            );
-            let read = ctx.index.key(*id).first_read(*slot);
-            let rows = read.into_iter().chain([claim.row]);
-            let mut example = ctx.example(*id, *slot, Some(*offset), rows, text);
-            example.ops.sort_unstable();
-            example.fault = fault;
-            example
+            let record = Description::of_record(ctx, id, slot, Some(offset));
+            (claim, record.promise(ctx.index.key(id).first_read(slot)))
         }
+        Details::Nowhere(claim, _) => (claim, of_offset(claim)),
+        Details::Behind(claim, before) => (claim, of_offset(claim).promise(before.row)),
+    };
+    before.breach(claim.row).in_order_of_rows().fault_at(ctx, claim.row)
+}
+
+fn sentence(ctx: &Context<'_>, case: Details<'_>, around: &str) -> String {
+    let committed = |claim: &Accepted| {
+        let Accepted { at: (group, key), row, offset, .. } = claim;
+        format!(
+            "{} committed offset {offset} of {key}{}",
+            capital(&ctx.op(*row)),
+            super::of_group(group)
+        )
+    };
+    match case {
+        Details::Beyond(claim, id, slot, offset) => format!(
+            "{}{around}, but no member of the group ever received {}.",
+            committed(claim),
+            ctx.placed(id, slot, Some(offset))
+        ),
         Details::Nowhere(claim, end) => {
-            let (around, fault) = ctx.fault_around(claim.row);
-            let text = format!(
-                "{} committed offset {} of {}{}{around}, but the log never went beyond offset {end}.",
-                capital(&ctx.op(claim.row)),
-                claim.offset,
-                claim.at.1,
-                super::of_group(&claim.at.0),
-            );
-            let mut example = ctx.note(Some(&claim.at.1), Some(claim.offset), [claim.row], text);
-            example.fault = fault;
-            example
+            format!("{}{around}, but the log never went beyond offset {end}.", committed(claim))
         }
-        Details::Behind(claim, before) => {
-            let (around, fault) = ctx.fault_around(claim.row);
-            let text = format!(
-                "{} committed offset {} of {}{}; {} of the same member committed {} afterwards{around}.",
-                capital(&ctx.op(before.row)),
-                before.offset,
-                claim.at.1,
-                super::of_group(&claim.at.0),
-                ctx.op(claim.row),
-                claim.offset,
-            );
-            let rows = [before.row, claim.row];
-            let mut example = ctx.note(Some(&claim.at.1), Some(claim.offset), rows, text);
-            example.fault = fault;
-            example
-        }
+        Details::Behind(claim, before) => format!(
+            "{}; {} of the same member committed {} afterwards{around}.",
+            committed(before),
+            ctx.op(claim.row),
+            claim.offset
+        ),
     }
 }

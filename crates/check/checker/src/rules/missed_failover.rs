@@ -5,8 +5,8 @@
 //! From the rows about producers that stalled before the healing. `facts::control` says for how long the control worked while the only
 //! faults were dead brokers. That has to be longer than the producer's timeouts, and the brokers must not have refused the producer.
 
-use super::durations::{lasting, ns};
-use super::{Case, Cases, Rule, Tally, client_crash};
+use super::durations::ns;
+use super::{Case, Cases, Description, Rule, Tally, client_crash};
 use crate::catalogue::clients;
 use crate::facts::Context;
 use crate::facts::control::{self, Failover};
@@ -17,7 +17,7 @@ pub(super) const RULE: Rule =
     Rule { entry: &clients::MISSED_FAILOVER, detect, ..client_crash::RULE };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for one @ EarlyStall { row, stall, timeouts_ms } in &ctx.around.witnessed.stalls {
         let failover = control::longest_failover(ctx, stall);
         if let Some(failover) = failover.filter(|failover| {
@@ -28,13 +28,13 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(*row, None, &[*row]), (one, failover));
         }
     }
-    tally.told(|(EarlyStall { row, stall, .. }, Failover { dead, successes, period })| {
+    tally.told(move |(EarlyStall {row, stall, ..}, _)| Description::default().breach(*row).lasting(stall.until - stall.since), move |(EarlyStall {stall, ..}, Failover {dead, successes, period}), _| {
         let (took, keys) = (stall.until - stall.since, words::list_some(&stall.keys, 4));
         let (task, done) = match &stall.id {
             Some(id) => (format!("end a transaction of {id}"), "with the same coordinator committed a transaction".to_owned()),
             None => (format!("write to {keys}"), format!("wrote to {keys}")),
         };
-        let text = format!(
+        format!(
             "Client {} could not {task} for {}. While {} {} {} down, a client of librdkafka {done} {} within {}. {}",
             stall.process.unwrap_or_default(),
             words::duration(took),
@@ -44,7 +44,5 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             words::counted(successes, "time", "times"),
             words::duration(period.to - period.from),
             control::requests_in_words(stall).unwrap_or_default(),
-        );
-        lasting(ctx.note(None, None, [*row], text), took)
-    })
+        )})
 }

@@ -4,7 +4,7 @@
 //! records that was never read, although the final read went from the beginning of the log to a later record: one at a higher offset, or
 //! one sent after the query. A log that merely ends before the record proves nothing, since transaction markers may be late.
 
-use super::{About, Case, Cases, Tally};
+use super::{About, Case, Cases, Description, Tally};
 use crate::facts::Context;
 use crate::facts::expiry::{expired, unknown_members};
 use crate::facts::index::Slot;
@@ -78,7 +78,7 @@ pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let failed = ctx.history.client_rows(|_| true, |kind| kind == Kind::Fail);
     let failed =
         failed.filter_map(|row| asked_offsets(ctx.history, row)).flat_map(Offsets::iter).collect();
-    let mut tally = Tally::new(ctx, super::exactly_once_violation::RULE);
+    let mut tally = Tally::new();
     for (row, seen) in committed {
         let mut missing: Vec<(KeyId, Slot, Option<i64>)> = Vec::new();
         ctx.index.for_each_write(row, |id, slot, offset| {
@@ -109,18 +109,13 @@ pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
         }
     }
-    tally.told(move |(row, seen, (id, slot, offset))| {
-        let (around, fault) = ctx.fault_around(row);
-        let text = format!(
+    tally.told(move |(row, seen, (id, slot, offset))| Description::of_record(ctx, id, slot, offset).between(row, seen.row).fault_at(ctx, row), move |(row, seen, (id, slot, offset)), around| {
+                format!(
             "{} found offset {} of {}, which only {} had committed{around}, but the final read skipped its output, {}.",
             capital(&ctx.op(seen.row)),
             seen.offset.unwrap_or_default(),
             seen.at.1,
             ctx.op(row),
             ctx.placed(id, slot, offset),
-        );
-        let mut example = ctx.example(id, slot, offset, [row, seen.row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

@@ -4,9 +4,9 @@
 //! Each file defines what a case is and how cases are found. The texts for users are in the catalogue.
 
 mod aborted_skips;
-mod about;
+pub(crate) mod about;
 mod availability_gap;
-mod basis;
+
 mod broker_crash;
 pub(crate) mod broker_exception;
 pub(crate) mod cases;
@@ -17,6 +17,7 @@ mod control_record_read;
 mod corrupt_record;
 pub(crate) mod cycles;
 mod deleted_record_read;
+pub(crate) mod description;
 mod descriptor;
 mod diverged_replicas;
 mod double_acquisition;
@@ -39,6 +40,7 @@ mod int_poll_skip;
 mod int_send_skip;
 mod invalid_response;
 mod jumps;
+pub(crate) mod kept;
 mod lost_acknowledgement;
 mod lost_head;
 mod lost_last_value;
@@ -83,12 +85,14 @@ mod zombie_commit;
 mod zombie_write;
 
 pub(crate) use about::Unit;
-pub(crate) use descriptor::{Clock, Contents, Definite, Prover, Rule};
+pub(crate) use descriptor::{Clock, Confirmation, Contents, Definite, Prover, Rule};
 
 use self::about::{About, digest};
-pub(crate) use self::cases::TICK_NS;
-use self::cases::{Case, Cases, Tally};
-use self::descriptor::Confirmation;
+
+use self::cases::Case;
+use self::description::{Description, Particulars};
+use self::kept::{Cases, Tally};
+
 use crate::facts::Context;
 use crate::facts::premises::Premise;
 use crate::facts::reach::Damage;

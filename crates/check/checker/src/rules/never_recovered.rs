@@ -5,8 +5,8 @@
 //! # How it is found
 //! From the sends that were invoked after the last heal. If none succeeded, there must have been ten.
 
-use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::durations::ns;
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -35,20 +35,24 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let Some((healed, limit_ms)) = ctx.progress.healed.zip(limit_ms) else {
         return Cases::default();
     };
-    let (progress, mut tally) = (ctx.progress, Tally::new(ctx, RULE));
+    let (progress, mut tally) = (ctx.progress, Tally::new());
     let until = progress.first_ok.or(progress.last_try.filter(|_| progress.tries >= TRIES_MIN));
     let took = until.map_or(0, |until| ctx.around.between(healed, until));
     if ms(took) > ms(ns(limit_ms)) {
         tally.add(Case::new(0, None, &[]), took);
     }
-    tally.told(move |took| {
-        let (tries, long) = (words::counted(progress.tries, "send", "sends"), duration(took));
-        let text = match progress.first_ok {
-            Some(_) => format!("After the last heal it took {long} until a send succeeded."),
-            None => {
-                format!("After the last heal {tries} were tried for {long}, and none succeeded.")
+    tally.told(
+        move |took| Description::default().lasting(took),
+        move |took, _| {
+            let (tries, long) = (words::counted(progress.tries, "send", "sends"), duration(took));
+            match progress.first_ok {
+                Some(_) => format!("After the last heal it took {long} until a send succeeded."),
+                None => {
+                    format!(
+                        "After the last heal {tries} were tried for {long}, and none succeeded."
+                    )
+                }
             }
-        };
-        lasting(ctx.note(None, None, [], text), took)
-    })
+        },
+    )
 }

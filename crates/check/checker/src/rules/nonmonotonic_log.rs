@@ -4,7 +4,9 @@
 //! # How it is found
 //! One case for each such pair of neighbours in a replica's dump. The reader has told apart the dumps that were appended to one another.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 
@@ -24,7 +26,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for pair @ [(_, before), (row, next)] in
         ctx.history.printed.dumps.iter().flat_map(|dump| dump.array_windows())
     {
@@ -35,11 +37,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |[(first, before), (second, next)]| {
-        let text = format!(
+    tally.told(move |[(first, _), (second, next)]| Description::of_partition(&next.key, Some(next.first)).between(*first, *second), move |[(_, before), (_, next)], _| {
+        format!(
             "In {}, the batch that ends at offset {} of {} is followed by one that begins at offset {}.",
             next.file, before.last, next.key, next.first
-        );
-        ctx.note(Some(&next.key), Some(next.first), [*first, *second], text)
-    })
+        )})
 }

@@ -35,5 +35,5 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    jumps::polls(ctx, RULE, &ctx.walk.poll_back).before(seeks::astray(ctx, RULE, Ordering::Less))
+    jumps::polls(ctx, &ctx.walk.poll_back).before(seeks::astray(ctx, Ordering::Less))
 }

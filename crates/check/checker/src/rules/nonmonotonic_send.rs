@@ -46,11 +46,11 @@ const CONCURRENT: &str = "The two sends were concurrent. If different threads ma
                           first.";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut all = ctx.walk.send_back.clone();
+    let mut all = Vec::new();
     if ctx.options.contract == Contract::Kafka {
         in_flight(ctx, &mut all);
     }
-    jumps::sends(ctx, RULE, &all)
+    jumps::sends(ctx, &ctx.walk.send_back).and(jumps::sends(ctx, all))
 }
 
 /// Compares each acknowledged record with the one that its producer sent before, in another operation that had not ended.

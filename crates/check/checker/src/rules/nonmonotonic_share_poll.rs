@@ -4,7 +4,9 @@
 //! # How it is found
 //! From recorded polls, and from the logs of verifiable share consumers. One case for each step back.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 use perjury_history::printed::Remark;
@@ -25,7 +27,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let printed = ctx.history.printed.remarks.iter().filter_map(|(row, remark)| match remark {
         Remark::SharePoll(poll) => Some((*row, &poll.key, &poll.offsets, Some(&poll.file))),
         _ => None,
@@ -42,10 +44,11 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(row, key, file, before, next)| {
-        let poll = file.map_or_else(|| ctx.op(row), |file| format!("one poll in {file}"));
-        let text =
-            format!("Within {poll}, offset {before} of {key} was followed by offset {next}.");
-        ctx.note(Some(key), Some(*next), [row], text)
-    })
+    tally.told(
+        move |(row, key, _, _, next)| Description::of_partition(key, Some(*next)).breach(row),
+        move |(row, key, file, before, next), _| {
+            let poll = file.map_or_else(|| ctx.op(row), |file| format!("one poll in {file}"));
+            format!("Within {poll}, offset {before} of {key} was followed by offset {next}.")
+        },
+    )
 }

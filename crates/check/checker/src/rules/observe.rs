@@ -1,4 +1,4 @@
-//! Looks up which operations saw which value at an offset, for the few offsets that an example mentions.
+//! Looks up which operations saw which value at an offset, for the few offsets that some cases are about.
 
 use crate::facts::Context;
 use crate::facts::index::Slot;

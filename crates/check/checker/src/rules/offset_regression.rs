@@ -11,7 +11,8 @@
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise,
+    Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -20,11 +21,9 @@ use crate::facts::events::Event;
 use crate::facts::index::Slot;
 use crate::facts::suspicions::ends::{behind_a_transaction, former_leader};
 use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
-use crate::report::Example;
 use crate::words::capital;
 use perjury_history::{IsolationLevel, KeyId};
 use perjury_model::leaders::Failover;
-use serde_json::json;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -49,14 +48,14 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for ends in &ctx.observed().ends {
         by_key.entry(&ends.key).or_default().push(ends);
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for ends in by_key.values() {
         for figure in 0..FIGURES.len() {
             backwards(ctx, ends, figure, &mut tally);
         }
     }
     tally
-        .told(move |case| example(ctx, case))
+        .told(move |case| describe(ctx, case), move |case, around| sentence(ctx, case, around))
         .before(beyond(ctx))
         .before(ahead(ctx))
         .before(moved_starts(ctx))
@@ -74,7 +73,7 @@ struct Latest {
 /// Answers that were ahead of the log: ends beyond records that were sent afterwards, and last stable offsets beyond records that were
 /// committed afterwards.
 fn ahead<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut losses = BTreeMap::new();
     let mut known: BTreeMap<KeyId, [Vec<Latest>; 2]> = BTreeMap::new();
     for answer in &ctx.observed().ends {
@@ -119,22 +118,16 @@ fn ahead<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(answer, id, figure, latest, what)| {
-        let (around, fault) = ctx.fault_around(answer.row);
+    tally.told(move |(answer, _, figure, latest, _)| Description::of_partition(&answer.key, Some(figure.unwrap_or_default())).between(answer.row, latest.writer).fault_at(ctx, answer.row), move |(answer, id, figure, latest, what), around| {
         let figure = figure.unwrap_or_default();
         let (slot, offset) = latest.record;
-        let text = format!(
+        format!(
             "{} was told that everything of {} below offset {figure} is there{around}, but {} with {} {what} only afterwards.",
             capital(&ctx.op(answer.row)),
             answer.key,
             ctx.op(latest.writer),
             ctx.placed(id, slot, Some(offset)),
-        );
-        let rows = [answer.row, latest.writer];
-        let mut example = ctx.note(Some(&answer.key), Some(figure), rows, text);
-        example.fault = fault;
-        example
-    })
+        )})
 }
 
 /// By offset, what came last of the records up to there: the send of one, by its row, and the commit of one, by its time.
@@ -160,7 +153,7 @@ fn latest(ctx: &Context<'_>, id: KeyId) -> [Vec<Latest>; 2] {
 
 /// Starts beyond a record that only compaction may have removed. That loses no record, but a consumer at its offset is reset.
 fn moved_starts<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (id, key) in ctx.index.keys().filter(|_| ctx.promises.config.compacted == Some(true)) {
         for start in ctx.beginnings().reported(id) {
             let Some(place) = key.index_from(start.offset).checked_sub(1) else { continue };
@@ -178,19 +171,17 @@ fn moved_starts<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
         }
     }
-    tally.told(|(id, start)| {
-        let (key, (around, fault)) = (ctx.key(id), ctx.fault_around(start.row));
-        let text = format!(
+    tally.told(move |(id, start)| Description::of_partition(&ctx.key(id), Some(start.offset)).breach(start.row).fault_at(ctx, start.row), move |(id, start), around| {
+        let key = ctx.key(id);
+        format!(
             "The cluster said that {key} begins at offset {}{around}, but compaction leaves the beginning of a log where it is.",
             start.offset
-        );
-        Example { fault, ..ctx.note(Some(&key), Some(start.offset), [start.row], text) }
-    })
+        )})
 }
 
 /// Ends that the log never reached.
 fn beyond<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut ends: BTreeMap<&str, Option<i64>> = BTreeMap::new();
     for answer in &ctx.observed().ends {
         let end =
@@ -205,18 +196,13 @@ fn beyond<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(answer, figure, end)| {
-        let (around, fault) = ctx.fault_around(answer.row);
-        let text = format!(
+    tally.told(move |(answer, figure, _)| Description::of_partition(&answer.key, Some(figure)).breach(answer.row).fault_at(ctx, answer.row), move |(answer, figure, end), around| {
+                format!(
             "{} was told that {} {} at offset {figure}{around}, but the log never went beyond offset {end}.",
             capital(&ctx.op(answer.row)),
             answer.key,
             if answer.beginning == Some(figure) { "begins" } else { "ends" },
-        );
-        let mut example = ctx.note(Some(&answer.key), Some(figure), [answer.row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }
 
 /// The `isolation.level` of the query, if it matters and is known.
@@ -231,7 +217,7 @@ fn backwards<'a>(
     ctx: &Context<'_>,
     ends: &[&'a Ends],
     figure: usize,
-    tally: &mut Tally<'a, Details<'a>>,
+    tally: &mut Tally<Details<'a>>,
 ) {
     let mut asked: Vec<&Ends> = ends.to_vec();
     asked.order_by_key(|e| e.invoked);
@@ -305,10 +291,16 @@ fn backwards<'a>(
     }
 }
 
-fn example(ctx: &Context<'_>, (earlier, later, figure): Details<'_>) -> Example {
+fn describe(ctx: &Context<'_>, (earlier, later, figure): Details<'_>) -> Description {
+    Description::of_partition(&later.key, Some(later.figures[figure].unwrap_or_default()))
+        .between(earlier.row, later.row)
+        .with(Particulars::WentBack(figure))
+        .fault_at(ctx, later.row)
+}
+
+fn sentence(ctx: &Context<'_>, (earlier, later, figure): Details<'_>, around: &str) -> String {
     let answer = |e: &Ends| e.figures[figure].unwrap_or_default();
-    let (around, fault) = ctx.fault_around(later.row);
-    let text = format!(
+    format!(
         "{} was told that the {} of {} is {}; {}, asked afterwards, was told {}{around}.",
         capital(&ctx.op(earlier.row)),
         FIGURES[figure],
@@ -316,10 +308,5 @@ fn example(ctx: &Context<'_>, (earlier, later, figure): Details<'_>) -> Example 
         answer(earlier),
         ctx.op(later.row),
         answer(later),
-    );
-    let mut example =
-        ctx.note(Some(&later.key), Some(answer(later)), [earlier.row, later.row], text);
-    example.more.insert("figure".into(), json!(FIGURES[figure]));
-    example.fault = fault;
-    example
+    )
 }

@@ -20,7 +20,8 @@
 use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
+    Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -28,7 +29,6 @@ use crate::facts::expiry::{deletion, expired, unknown_members};
 use crate::facts::lookups::rows_in;
 use crate::facts::risks::Rows;
 use crate::observations::{Committed, Op, asked_offsets};
-use crate::report::Example;
 use perjury_history::{Claim, F, IsolationLevel, Kind};
 
 pub(super) const RULE: Rule = Rule {
@@ -109,7 +109,7 @@ fn replaced(
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (before, seen) in answers(ctx) {
         let Some(offset) = seen.offset else { continue };
         let commits = ctx.observed().commits.get(&seen.at);
@@ -170,7 +170,12 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (seen, offset, why),
         );
     }
-    tally.told(move |(seen, offset, why)| example(ctx, seen, offset, why)).and(of_share_group(ctx))
+    tally
+        .told(
+            move |(seen, offset, why)| describe(ctx, seen, offset, why),
+            move |(seen, offset, why), around| sentence(ctx, seen, offset, why, around),
+        )
+        .and(of_share_group(ctx))
 }
 
 /// A start offset that the coordinator of the share group reported.
@@ -186,7 +191,7 @@ fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed) else {
         return Cases::default();
     };
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (key, partition) in &ctx.history.deliveries.partitions {
         let Some((id, &end)) = ctx.key_named(key).zip(read.targets.get(key)) else { continue };
         let beyond = partition.starts.iter().find(|(row, start)| *row < read.begin && *start > end);
@@ -195,41 +200,41 @@ fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(row, id, &[row]).offset(Some(offset)), start);
         }
     }
-    tally.told(move |StartOffset { key, row, offset }| {
-        let (around, fault) = ctx.fault_around(row);
-        let text = format!(
+    tally.told(move |StartOffset {key, row, offset}| Description::of_partition(key, Some(offset)).breach(row).fault_at(ctx, row), move |StartOffset {key, row, offset}, around| {
+                format!(
             "The coordinator returned the start offset {offset} of {key} for the share group ({}){around}. That is beyond the \
              end of the log, so the group will skip the next records.",
             ctx.op(row)
-        );
-        Example { fault, ..ctx.note(Some(key), Some(offset), [row], text) }
-    })
+        )})
 }
 
-fn example(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why) -> Example {
+fn describe(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why) -> Description {
+    Description::of_partition(&seen.at.1, Some(offset))
+        .promise(why.row().or_else(|| refused(ctx, seen, offset)))
+        .breach(seen.row)
+        .fault_at(ctx, seen.row)
+}
+
+fn sentence(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why, around: &str) -> String {
     let Committed { at: (group, key), row, .. } = seen;
-    let (around, fault) = ctx.fault_around(*row);
-    let (proof, why) = match (why, refused(ctx, seen, offset)) {
+    let why = match (why, refused(ctx, seen, offset)) {
         (Why::Removed(by), _) => {
-            (Some(by), format!("no member had committed since {} removed the group", ctx.op(by)))
+            format!("no member had committed since {} removed the group", ctx.op(by))
         }
         (Why::Replaced(by), _) => {
-            (Some(by), format!("no member had committed since {} showed another one", ctx.op(by)))
+            format!("no member had committed since {} showed another one", ctx.op(by))
         }
         (Why::Never, Some(by)) => {
-            (Some(by), format!("only {} had tried to commit, and that failed", ctx.op(by)))
+            format!("only {} had tried to commit, and that failed", ctx.op(by))
         }
-        (Why::Never, None) => (None, "no member had committed".into()),
+        (Why::Never, None) => "no member had committed".into(),
     };
-    let text = format!(
+    format!(
         "The coordinator returned offset {offset} of {key}{} ({}), which {why}{around}.{}",
         super::of_group(group),
         ctx.op(*row),
         ctx.around.about_predecessor(key),
-    );
-    let mut example = ctx.note(Some(key), Some(offset), proof.into_iter().chain([*row]), text);
-    example.fault = fault;
-    example
+    )
 }
 
 /// Whether the log had not come as far as this offset when the history began, so that nobody had committed it before.

@@ -11,8 +11,8 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise,
+    Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -20,7 +20,6 @@ use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, Sign, Slot};
 use crate::observations::{Op, Recorder, peeked, topic_of, unplaced_keys};
-use crate::report::Example;
 use perjury_history::Claim;
 use perjury_history::{KeyId, Scalar};
 use std::cell::LazyCell;
@@ -134,7 +133,7 @@ fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let phantoms = phantoms(ctx);
     for (Phantom { key, slot, .. }, excuse) in phantoms.iter().zip(excuses(ctx, &phantoms)) {
         let read = ctx.index.key(*key).first_read(*slot);
@@ -146,23 +145,20 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (*key, *slot),
         );
     }
-    let place = |(id, slot): (KeyId, Slot)| {
-        let key = ctx.index.key(id);
-        key.first_and_last(slot).map(|(first, _)| (id, key.offset_at(first)))
-    };
     tally
-        .told_together(move |all| {
-            let seen = Observations::collect(ctx, all.iter().filter_map(|case| place(*case)));
-            all.into_iter()
-                .map(|case| example(ctx, &seen, case, place(case).map(|(_, offset)| offset)))
-                .collect()
-        })
+        .told_with_observations(
+            |(id, slot)| {
+                Vec::from_iter(ctx.index.key(id).first_offset(slot).map(|offset| (id, offset)))
+            },
+            |case, seen| describe(ctx, seen, case),
+            |case, seen, around| sentence(ctx, seen, case, around),
+        )
         .and(of_share_group(ctx))
 }
 
 /// What a share group received where the log has nothing. Another record at that offset would be a case of `inconsistent-offsets`.
 fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (mut tally, mut seen) = (Tally::new(ctx, RULE), BTreeSet::new());
+    let (mut tally, mut seen) = (Tally::new(), BTreeSet::new());
     let polls = ctx.observed().peeks.iter().filter(|row| {
         ctx.history.op(**row) == Op::ShareFetch && ctx.history.recorder == Recorder::Perjury
     });
@@ -187,38 +183,50 @@ fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(|(row, name, offset, value, is_unsent)| {
-        let (poll, shown) = (crate::words::capital(&ctx.op(row)), crate::words::value(&value));
-        let but = if is_unsent { "nobody sent it there" } else { "the log ends before that" };
-        Example {
-            value: Some(value),
-            ..ctx.note(
-                Some(name),
-                Some(offset),
-                [row],
-                format!("{poll} returned value {shown} at offset {offset} of {name}, but {but}."),
-            )
-        }
-    })
+    tally.told(
+        move |(row, name, offset, value, _)| {
+            Description { value: Some(value), ..Description::of_partition(name, Some(offset)) }
+                .breach(row)
+        },
+        move |(row, name, offset, value, is_unsent), _| {
+            let (poll, shown) = (crate::words::capital(&ctx.op(row)), crate::words::value(&value));
+            let but = if is_unsent { "nobody sent it there" } else { "the log ends before that" };
+            format!("{poll} returned value {shown} at offset {offset} of {name}, but {but}.")
+        },
+    )
 }
 
-fn example(
+/// The lowest offset of a record, and the poll that returned it.
+fn sighting(
     ctx: &Context<'_>,
     seen: &Observations,
     (id, slot): (KeyId, Slot),
-    offset: Option<i64>,
-) -> Example {
+) -> (Option<i64>, Option<usize>) {
     let key = ctx.index.key(id);
-    let polled = offset.and_then(|o| seen.get(id, o, slot).polled);
-    let reader = key.first_read(slot).or(polled);
-    let (around, fault) = reader.map_or((String::new(), None), |row| ctx.fault_around(row));
+    let offset = key.first_offset(slot);
+    (offset, key.first_read(slot).or(offset.and_then(|at| seen.get(id, at, slot).polled)))
+}
+
+fn describe(
+    ctx: &Context<'_>,
+    seen: &Observations,
+    case @ (id, slot): (KeyId, Slot),
+) -> Description {
+    let (offset, reader) = sighting(ctx, seen, case);
+    Description::of_record(ctx, id, slot, offset).breach(reader).fault_over(ctx, reader.as_slice())
+}
+
+fn sentence(
+    ctx: &Context<'_>,
+    seen: &Observations,
+    case @ (id, slot): (KeyId, Slot),
+    around: &str,
+) -> String {
+    let (offset, reader) = sighting(ctx, seen, case);
     let read_by = reader.map_or_else(|| "A poll returned".into(), |row| ctx.read_by(row));
-    let text = format!(
+    format!(
         "{read_by} {}{around}, but no operation ever sent that value there.{}",
         ctx.placed(id, slot, offset),
         ctx.around.about_predecessor(&ctx.key(id)),
-    );
-    let mut example = ctx.example(id, slot, offset, reader, text);
-    example.fault = fault;
-    example
+    )
 }

@@ -37,5 +37,5 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    jumps::polls(ctx, RULE, &ctx.walk.poll_skip).before(seeks::astray(ctx, RULE, Ordering::Greater))
+    jumps::polls(ctx, &ctx.walk.poll_skip).before(seeks::astray(ctx, Ordering::Greater))
 }

@@ -7,8 +7,8 @@
 //! record with the same value, as when an application puts a record back into its topic.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise,
+    Prover, Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -43,7 +43,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if !ctx.history.has(|f| *f == F::Txn) {
         return Cases::default();
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut sent: Vec<((KeyId, Slot), Option<i64>)> = Vec::new();
     let txns = ctx.history.rows_of(|f| *f == F::Txn);
     for i in txns.filter(|i| ctx.index.is_data_completion(*i)) {
@@ -80,15 +80,16 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (i, (key, slot, offset)),
         );
     }
-    tally.told(move |(i, (key, slot, offset))| {
-        let (around, fault) = ctx.fault_around(i);
-        let text = format!(
-            "{} polled {}, which it sent itself{around}.",
-            crate::words::capital(&ctx.op(i)),
-            ctx.placed(key, slot, offset),
-        );
-        let mut example = ctx.example(key, slot, offset, [i], text);
-        example.fault = fault;
-        example
-    })
+    tally.told(
+        move |(i, (key, slot, offset))| {
+            Description::of_record(ctx, key, slot, offset).send(i).breach(i).fault_at(ctx, i)
+        },
+        move |(i, (key, slot, offset)), around| {
+            format!(
+                "{} polled {}, which it sent itself{around}.",
+                crate::words::capital(&ctx.op(i)),
+                ctx.placed(key, slot, offset),
+            )
+        },
+    )
 }

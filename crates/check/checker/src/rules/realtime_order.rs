@@ -11,15 +11,13 @@
 //! no offset below B is unknown.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise,
+    Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::index::{KeyIndex, Slot};
-use crate::report::Example;
 use perjury_history::{Claim, KeyId, Kind};
-use serde_json::json;
 use std::cell::LazyCell;
 
 pub(super) const RULE: Rule = Rule {
@@ -85,7 +83,7 @@ fn known_places(ctx: &Context<'_>, id: KeyId, key: &KeyIndex) -> u32 {
     (0..places).find(|place| !follows(place)).unwrap_or(places)
 }
 
-fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'_, Details>) {
+fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<Details>) {
     let known = LazyCell::new(|| known_places(ctx, id, key));
     // The earliest acknowledgement of a record that is certainly at its place, and of one that may be a late copy.
     let mut earliest: [Option<Record>; 2] = [None, None];
@@ -113,17 +111,27 @@ fn reversed(ctx: &Context<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<'_, 
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     ctx.index.keys().for_each(|(id, key)| reversed(ctx, id, key, &mut tally));
-    tally.told(move |case| example(ctx, case))
+    tally.told(move |case| describe(ctx, case), move |case, around| sentence(ctx, case, around))
 }
 
-fn example(ctx: &Context<'_>, (id, later, earlier): Details) -> Example {
+fn describe(ctx: &Context<'_>, (id, later, earlier): Details) -> Description {
+    let ended = ctx.history.pair(later.row).unwrap_or(later.row);
+    let value = ctx.value(ctx.index.key(id), earlier.slot);
+    Description::of_record(ctx, id, later.slot, Some(later.offset))
+        .promise(earlier.row)
+        .also([later.row])
+        .breach(ended)
+        .with(Particulars::Overtook { value, offset: earlier.offset })
+        .fault_over(ctx, &[earlier.row, ended])
+}
+
+fn sentence(ctx: &Context<'_>, (id, later, earlier): Details, around: &str) -> String {
     let key = ctx.index.key(id);
     let (acknowledged, sent) = (earlier.row, later.row);
     let row = ctx.history.pair(sent).unwrap_or(sent);
-    let (around, fault) = ctx.fault_over(&[acknowledged, row]);
-    let text = format!(
+    format!(
         "{} was acknowledged by {}{around} before {} sent value {}, yet value {} comes before it, at offset {}.",
         crate::words::capital(&ctx.placed(id, earlier.slot, Some(earlier.offset))),
         ctx.op(acknowledged),
@@ -131,11 +139,5 @@ fn example(ctx: &Context<'_>, (id, later, earlier): Details) -> Example {
         ctx.quoted(key, later.slot),
         ctx.quoted(key, later.slot),
         later.offset,
-    );
-    let mut example =
-        ctx.example(id, later.slot, Some(later.offset), [acknowledged, sent, row], text);
-    example.more.insert("earlier".into(), json!(ctx.value(key, earlier.slot)));
-    example.more.insert("earlier_offset".into(), json!(earlier.offset));
-    example.fault = fault;
-    example
+    )
 }

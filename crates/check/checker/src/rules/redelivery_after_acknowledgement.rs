@@ -8,7 +8,9 @@
 //! A recorded run shows more, and so demands more: a broker confirms any acknowledgement below the group's start offset. The record must
 //! have been acquired after the confirmation, by the time or by its delivery count (`perjury_spec::share`).
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
@@ -50,7 +52,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 }
 
 fn recorded<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (sharing::Shared { key, offset, .. }, breach, excuse) in sharing::breaches(ctx) {
         let Breach::Redelivered(first, again) = breach else { continue };
         let Some((confirmed, _)) = first.answer.and_then(|answer| answer.ended) else { continue };
@@ -60,10 +62,8 @@ fn recorded<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (key, offset, rows),
         );
     }
-    tally.told(move |(key, offset, rows @ [_, confirmed, again])| {
-        let text = format!("The broker confirmed {} of offset {offset} of {key}, and {} received that record again.", ctx.op(confirmed), ctx.op(again));
-        ctx.note(Some(key), Some(offset), rows, text)
-    })
+    tally.told(move |(key, offset, rows @ [_, confirmed, again])| Description::of_partition(key, Some(offset)).also([rows[0]]).between(confirmed, again), move |(key, offset, [_, confirmed, again]), _| {
+        format!("The broker confirmed {} of offset {offset} of {key}, and {} received that record again.", ctx.op(confirmed), ctx.op(again))})
 }
 
 fn printed<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
@@ -85,7 +85,7 @@ fn printed<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             _ => {}
         }
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (row, remark) in remarks {
         let Remark::SharePoll(poll) = remark else { continue };
         for offset in &poll.offsets {
@@ -110,16 +110,14 @@ fn printed<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |((confirmed, first), row, Shared { key, file, member, .. }, offset)| {
+    tally.told(move |((confirmed, _), row, Shared {key, ..}, offset)| Description::of_partition(key, Some(offset)).between(confirmed, row), move |((_, first), _, Shared {key, file, member, ..}, offset), _| {
         let who = if first.member == *member {
             "the same member".into()
         } else {
             format!("another member in {file}")
         };
-        let text = format!(
+        format!(
             "The broker confirmed the acknowledgement of offset {offset} of {key} in {}, and then delivered it to {who}.",
             first.file
-        );
-        ctx.note(Some(key), Some(offset), [confirmed, row], text)
-    })
+        )})
 }

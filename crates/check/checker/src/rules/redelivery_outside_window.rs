@@ -8,7 +8,8 @@
 //! `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
+    Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -39,7 +40,7 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for start in &observed.starts {
         let commits = observed.commits.get(&start.at);
         let range = commits.and_then(|c| c.between(start.assigned, start.row));
@@ -54,18 +55,13 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(start, low, proof)| {
+    tally.told(move |(start, _, proof)| Description::of_partition(&start.at.1, Some(start.offset)).between(proof, start.row).fault_at(ctx, start.row), move |(start, low, proof), around| {
         let Start { at: (group, key), row, offset, .. } = start;
-        let (around, fault) = ctx.fault_around(*row);
-        let text = format!(
+                format!(
             "Offset {low} of {key} was committed{} ({}). The consumer that was assigned the partition next began at offset {offset} \
              in {}{around}.",
             super::of_group(group),
             ctx.op(proof),
             ctx.op(*row),
-        );
-        let mut example = ctx.note(Some(key), Some(*offset), [proof, *row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

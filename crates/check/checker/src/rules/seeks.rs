@@ -4,7 +4,7 @@
 //! else may have moved the consumer before it received its next record there.
 
 use super::misplaced_commit::left_out;
-use super::{Case, Cases, Rule, Tally};
+use super::{Case, Cases, Description, Tally};
 use crate::facts::Context;
 use crate::observations::{Op, moves, sought, sought_keys};
 use crate::options::Contract;
@@ -89,11 +89,11 @@ fn is_astray(ctx: &Context<'_>, landing: &Landing) -> bool {
 }
 
 /// The consumers that resumed on this side of their seek's offset.
-pub(super) fn astray<'c>(ctx: &'c Context<'c>, rule: Rule, side: Ordering) -> Cases<'c> {
+pub(super) fn astray<'c>(ctx: &'c Context<'c>, side: Ordering) -> Cases<'c> {
     if ctx.observed().seeks.is_empty() || ctx.options.contract == Contract::Jepsen {
         return Cases::default();
     }
-    let mut tally = Tally::new(ctx, rule);
+    let mut tally = Tally::new();
     for landing in landings(ctx) {
         if landing.poll.1.cmp(&landing.seek.1) == side && is_astray(ctx, &landing) {
             tally.add(
@@ -102,15 +102,11 @@ pub(super) fn astray<'c>(ctx: &'c Context<'c>, rule: Rule, side: Ordering) -> Ca
             );
         }
     }
-    tally.told(move |Landing { key, seek: (seek, named), poll: (poll, offset) }| {
-        let (name, (around, fault)) = (ctx.key(key), ctx.fault_around(poll));
-        let text = format!(
+    tally.told(move |landing| Description::of_partition(&ctx.key(landing.key), Some(landing.poll.1)).between(landing.seek.0, landing.poll.0).fault_at(ctx, landing.poll.0), move |Landing { key, seek: (seek, named), poll: (poll, offset) }, around| {
+        let name = ctx.key(key);
+        format!(
             "{} moved its consumer to offset {named} of {name}; its next read, {}, began at offset {offset}{around}.",
             capital(&ctx.op(seek)),
             ctx.op(poll),
-        );
-        let mut example = ctx.note(Some(&name), Some(offset), [seek, poll], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

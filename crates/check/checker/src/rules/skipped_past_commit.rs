@@ -19,7 +19,8 @@
 //! A case is not sound if the group may have had members who are not in the history.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
+    Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -156,7 +157,7 @@ fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start, shown: &Shows<'_>) -> Op
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut shown = Shows::new();
     for start in &ctx.observed().starts {
         let own = shown.entry(&start.at).or_default();
@@ -192,10 +193,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(start, from, id, (offset, slot))| {
+    tally.told(move |(start, from, id, (offset, slot))| Description::of_record(ctx, id, slot, Some(offset)).between(from.row, start.row).fault_at(ctx, start.row), move |(start, from, id, (offset, slot)), around| {
         let Start { at: (group, key), row, offset: first, .. } = start;
-        let (around, fault) = ctx.fault_around(*row);
-        let of = super::of_group(group);
+                let of = super::of_group(group);
         let by = ctx.op(from.row);
         let known = match from.shown {
             Shown::Committed => format!("Offset {} of {key} was committed{of} ({by})", from.offset),
@@ -207,13 +207,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
             Shown::Nothing => format!("No offset of {key} had been committed{of}"),
         };
-        let text = format!(
+        format!(
             "{known}. The consumer that was assigned the partition next began at offset {first} in {}{around}, and so skipped {}.",
             ctx.op(*row),
             ctx.placed(id, slot, Some(offset)),
-        );
-        let mut example = ctx.example(id, slot, Some(offset), [from.row, *row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

@@ -6,7 +6,9 @@
 //! whose acknowledgement promised that it stays. A case is sound if the files have all that was received, and nothing may have removed the
 //! record.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
@@ -33,7 +35,7 @@ const ABORTED: &str =
     "The record may have been aborted, and the readers may differ in their isolation.level.";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::PassedOver(passage) = remark else { continue };
         let Some(id) = ctx.key_named(&passage.key) else {
@@ -60,26 +62,27 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(*row, id, &[*row]).offset(Some(offset)).excuse(excuse), case);
         }
     }
-    tally.told(move |(row, passage, (id, slot, offset), is_complete)| {
-        let key = ctx.index.key(id);
-        let text = format!(
-            "The {} of {} skipped{} {}, which {}.",
-            if passage.application { "application" } else { "reader" },
-            passage.file,
-            if is_complete { "" } else { " or did not log" },
-            ctx.placed(id, slot, Some(offset)),
-            if key.first_read(slot).is_some() {
-                "the broker has"
-            } else {
-                "was acknowledged and is in no other file"
-            },
-        );
-        ctx.example(
-            id,
-            slot,
-            Some(offset),
-            key.first_read(slot).or(key.writer(slot)).into_iter().chain([row]),
-            text,
-        )
-    })
+    tally.told(
+        move |(row, _, (id, slot, offset), _)| {
+            let key = ctx.index.key(id);
+            Description::of_record(ctx, id, slot, Some(offset))
+                .promise(key.first_read(slot).or(key.writer(slot)))
+                .breach(row)
+        },
+        move |(_, passage, (id, slot, offset), is_complete), _| {
+            let key = ctx.index.key(id);
+            format!(
+                "The {} of {} skipped{} {}, which {}.",
+                if passage.application { "application" } else { "reader" },
+                passage.file,
+                if is_complete { "" } else { " or did not log" },
+                ctx.placed(id, slot, Some(offset)),
+                if key.first_read(slot).is_some() {
+                    "the broker has"
+                } else {
+                    "was acknowledged and is in no other file"
+                },
+            )
+        },
+    )
 }

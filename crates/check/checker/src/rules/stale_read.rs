@@ -10,7 +10,8 @@
 
 use super::gaps;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::{Gather, Order};
@@ -38,7 +39,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    gaps::found(ctx, RULE, Class::Stale, sentence).before(ends(ctx))
+    gaps::found(ctx, Class::Stale, sentence).before(ends(ctx))
 }
 
 /// An offset known to hold a record, whether the record had been read, and the row that shows it.
@@ -74,7 +75,7 @@ fn sent(ctx: &Context<'_>, id: KeyId, offset: i64) -> Option<usize> {
 
 fn ends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let all = known(ctx);
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut asked: Vec<&Ends> = ctx.observed().ends.iter().collect();
     asked.order_by_key(|e| e.invoked);
     let mut epochs: BTreeMap<&str, Option<i64>> = BTreeMap::new();
@@ -114,19 +115,14 @@ fn ends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(ends, end, (offset, is_read, row))| {
-        let (around, fault) = ctx.fault_around(ends.row);
-        let text = format!(
+    tally.told(move |(ends, _, (offset, _, row))| Description::of_partition(&ends.key, Some(offset)).between(row, ends.row).fault_at(ctx, ends.row), move |(ends, end, (offset, is_read, row)), around| {
+                format!(
             "{} {} offset {offset} of {}; {}, asked afterwards, was told that the log ends at offset {end}{around}.",
             capital(&ctx.op(row)),
             if is_read { "read" } else { "was acknowledged at" },
             ends.key,
             ctx.op(ends.row),
-        );
-        let mut example = ctx.note(Some(&ends.key), Some(offset), [row, ends.row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }
 
 fn sentence(ctx: &Context<'_>, case: &Passed) -> String {

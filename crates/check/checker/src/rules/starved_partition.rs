@@ -15,7 +15,8 @@
 //! without any, and is never assigned again; other recorders may have missed its new owner.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Prover,
+    Rule, Since, Tally,
 };
 use crate::catalogue::availability;
 use crate::facts::Context;
@@ -23,12 +24,10 @@ use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::recovery::listed_from;
 use crate::observations::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
-use crate::report::Example;
 use crate::words::duration;
 use perjury_history::Claim;
 use perjury_history::{F, KeyId, Kind, MopRef, Process, RecordsRef};
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde_json::json;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
@@ -46,8 +45,6 @@ pub(super) const RULE: Rule = Rule {
     is_exercised: |_| true,
     definite: None,
 };
-
-const NS_PER_MS: i64 = 1_000_000;
 
 /// The position of a reader that may have begun anywhere.
 const ANYWHERE: i64 = i64::MIN;
@@ -187,7 +184,7 @@ struct Walk<'a> {
     came: FxHashMap<Process, usize>,
     /// The topic-partitions under their own names and those of their topics.
     named: FxHashMap<String, Vec<KeyId>>,
-    tally: Tally<'a, Starved>,
+    tally: Tally<Starved>,
 }
 
 impl Walk<'_> {
@@ -446,7 +443,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let Some(limit) = limit.filter(|limit| ctx.around.end > Some(*limit)) else {
         return Cases::default();
     };
-    let tally = Tally::new(ctx, RULE);
+    let tally = Tally::new();
     let (stands, owned, polls, came) = Default::default();
     let mut named: FxHashMap<String, Vec<KeyId>> = FxHashMap::default();
     for (id, _) in ctx.index.keys().filter(|_| ctx.history.has_op(Op::is_seek)) {
@@ -470,17 +467,32 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut all: Vec<Reader> = walk.stands.keys().cloned().collect();
     all.sort_unstable();
     all.iter().for_each(|who| walk.leave(who, |_| true));
-    walk.tally.told(move |case| example(ctx, case))
+    walk.tally.told(move |case| describe(ctx, case), move |case, _| sentence(ctx, &case))
 }
 
-fn example(ctx: &Context<'_>, case: Starved) -> Example {
+fn describe(ctx: &Context<'_>, case: Starved) -> Description {
+    let [stood, sent, poll] = case.rows;
+    let group = match case.who {
+        Reader::Group(group) => Particulars::StuckGroup(group),
+        Reader::Alone(_) => Particulars::None,
+    };
+    Description::of_partition(&ctx.key(case.key), Some(case.offset))
+        .also([stood])
+        .send(sent)
+        .breach(poll)
+        .in_order_of_rows()
+        .lasting(case.ns)
+        .with(group)
+}
+
+fn sentence(ctx: &Context<'_>, case: &Starved) -> String {
     let [stood, sent, poll] = case.rows;
     let key = ctx.key(case.key);
     let who = match &case.who {
         Reader::Alone(process) => format!("client {process}"),
         Reader::Group(group) => format!("group {group}"),
     };
-    let text = format!(
+    format!(
         "Offset {} of {key} was acknowledged by {}; {who}, which had reached it with {}, polled for {} without receiving it, the last time \
          with {}.",
         case.offset,
@@ -488,13 +500,5 @@ fn example(ctx: &Context<'_>, case: Starved) -> Example {
         ctx.op(stood),
         duration(case.ns),
         ctx.op(poll),
-    );
-    let mut rows = case.rows;
-    rows.sort_unstable();
-    let mut example = ctx.note(Some(&key), Some(case.offset), rows, text);
-    example.more.insert("ms".into(), json!(case.ns / NS_PER_MS));
-    if let Reader::Group(group) = case.who {
-        example.more.insert("group".into(), json!(group));
-    }
-    example
+    )
 }

@@ -5,15 +5,15 @@
 //! From the row that ends the recovery of a run: one case for each task that `facts::recovery` leaves no doubt about. Each kind of task has
 //! its own anomaly, so that a known one hides no other.
 
-use super::durations::lasting;
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since, Tally,
+};
 use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_QUORUM, STUCK_REPLICA, UNREADABLE_LOG,
 };
 use crate::facts::Context;
 use crate::facts::control::{control_in_words, requests_in_words};
 use crate::facts::recovery::{Stalled, refusal, stalls};
-use crate::report::Example;
 use crate::words;
 use perjury_history::recovery::Task;
 
@@ -44,38 +44,46 @@ pub(super) const QUORUM: Rule = Rule {
 pub(super) const LOG: Rule = Rule { entry: &UNREADABLE_LOG, detect: of_logs, ..PRODUCER };
 
 fn of_logs<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, LOG, &[Task::ReadBack])
+    detect(ctx, &[Task::ReadBack])
 }
 
 fn of_producers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, PRODUCER, &[Task::Write, Task::Transaction])
+    detect(ctx, &[Task::Write, Task::Transaction])
 }
 
 fn of_consumers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, CONSUMER, &[Task::Read])
+    detect(ctx, &[Task::Read])
 }
 
 fn of_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, GROUP, &[Task::Group])
+    detect(ctx, &[Task::Group])
 }
 
 fn of_quorum<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, QUORUM, &[Task::Quorum])
+    detect(ctx, &[Task::Quorum])
 }
 
 fn of_replicas<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    detect(ctx, REPLICA, &[Task::Replicate])
+    detect(ctx, &[Task::Replicate])
 }
 
-fn detect<'c>(ctx: &'c Context<'c>, rule: Rule, tasks: &[Task]) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, rule);
+fn detect<'c>(ctx: &'c Context<'c>, tasks: &[Task]) -> Cases<'c> {
+    let mut tally = Tally::new();
     for one in stalls(ctx).filter(|one| tasks.contains(&one.stall.task) && one.doubt.is_none()) {
         tally.add(Case::new(one.row, None, &[one.row]), one);
     }
-    tally.told(|one| example(ctx, one))
+    tally.told(move |one| describe(ctx, one), move |one, _| sentence(ctx, one))
 }
 
-fn example<'c>(ctx: &'c Context<'c>, one: Stalled<'c>) -> Example {
+fn describe<'c>(ctx: &'c Context<'c>, one: Stalled<'c>) -> Description {
+    let place = match &one.stall.keys[..] {
+        [only] => Description::of_partition(only, one.stall.offsets.get(only).copied()),
+        _ => Description::default(),
+    };
+    place.breach(one.row).lasting(one.ns).logged(one.lasting_error(ctx))
+}
+
+fn sentence<'c>(ctx: &'c Context<'c>, one: Stalled<'c>) -> String {
     let stall = one.stall;
     let errors = Vec::from_iter(
         stall
@@ -105,10 +113,5 @@ fn example<'c>(ctx: &'c Context<'c>, one: Stalled<'c>) -> Example {
     let control = control_in_words(stall).or(reader);
     let sentences =
         [Some(one.sentence(ctx)), attempts, requests_in_words(stall), control, new_client, logged];
-    let text = Vec::from_iter(sentences.into_iter().flatten()).join(" ");
-    let key = if let [only] = &stall.keys[..] { Some(only.as_str()) } else { None };
-    let offset = key.and_then(|key| stall.offsets.get(key).copied());
-    let mut example = lasting(ctx.note(key, offset, [one.row], text), one.ns);
-    example.logged = error.map(str::to_owned);
-    example
+    Vec::from_iter(sentences.into_iter().flatten()).join(" ")
 }

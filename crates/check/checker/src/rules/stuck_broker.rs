@@ -5,8 +5,10 @@
 //! The healing of the fault waited for it in vain, and no probe got an answer until the run was done. That is a violation after the
 //! budget `recovery_ms`, or else after 60 s.
 
-use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::durations::ns;
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since, Tally,
+};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -33,7 +35,7 @@ const TOO_SOON: &str =
     "The run ended before the broker had used up its time, which --budget recovery_ms sets.";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (around, mut tally) = (ctx.around, Tally::new(ctx, RULE));
+    let (around, mut tally) = (ctx.around, Tally::new());
     for stuck in
         ctx.model.brokers.stuck().filter(|_| around.is_done && around.interrupted.is_none())
     {
@@ -44,15 +46,11 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             .then(|| Excuse::unspecified(TOO_SOON, Event::Unrecorded));
         tally.add(Case::new(row, None, &[row]).excuse(excuse), (stuck, took));
     }
-    tally.told(|(Stuck { node, row, last_error }, took)| {
+    tally.told(move |(Stuck {row, last_error, ..}, took)| Description::default().breach(row).lasting(took).logged(last_error), move |(Stuck {node, last_error, ..}, took), _| {
         let logged = last_error.map(|error| format!(" The last error that it logged was {error}."));
-        let text = format!(
+        format!(
             "Broker {node} was started again, and had not answered when the run ended {} later.{}",
             words::duration(took),
             logged.unwrap_or_default()
-        );
-        let mut example = lasting(ctx.note(None, None, [row], text), took);
-        example.logged = last_error.map(str::to_owned);
-        example
-    })
+        )})
 }

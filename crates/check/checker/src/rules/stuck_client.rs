@@ -4,8 +4,8 @@
 //! # How it is found
 //! From each invocation to its completion or the end of the history, without the recorder's stalls.
 
-use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::durations::ns;
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::observations::has_data;
@@ -29,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let limit = ns(ctx.promises.budgets.stuck_ms.unwrap_or(60_000));
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for i in ctx.history.client_rows(has_data, |kind| kind == Kind::Invoke) {
         let ended = ctx.history.pair(i);
         let until = ended.and_then(|j| ctx.history.time(j)).or(ctx.around.end);
@@ -42,9 +42,11 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(i, None, &[i]).weight(-took), (i, ended, took));
         }
     }
-    tally.told(move |(i, ended, took)| {
-        let end = if ended.is_some() { "took" } else { "never returned; it was open for" };
-        let text = format!("{} {end} {}.", words::capital(&ctx.op(i)), duration(took));
-        lasting(ctx.note(None, None, [ended.unwrap_or(i)], text), took)
-    })
+    tally.told(
+        move |(i, ended, took)| Description::default().breach(ended.unwrap_or(i)).lasting(took),
+        move |(i, ended, took), _| {
+            let end = if ended.is_some() { "took" } else { "never returned; it was open for" };
+            format!("{} {end} {}.", words::capital(&ctx.op(i)), duration(took))
+        },
+    )
 }

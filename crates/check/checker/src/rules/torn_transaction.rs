@@ -5,15 +5,17 @@
 //! Only where the configuration says that operations are transactions. Every operation with at least one record that is a
 //! lost write, and at least one that an ok operation read. One case for each operation.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::description::Record;
+use super::{
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover,
+    Rule, Since, Tally,
+};
 use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::losses::excuse;
 use crate::facts::premises::OF_LOSS;
-use crate::report::Example;
 use perjury_history::{F, KeyId};
-use serde_json::json;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -32,6 +34,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 /// What was lost of one operation, and what was read.
+#[derive(Clone)]
 struct Details {
     writer: usize,
     /// Ascending.
@@ -48,7 +51,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     for lost in ctx.lost().iter().filter(|lost| ctx.promises.atomic(ctx.history.f(lost.writer))) {
         by_writer.entry(lost.writer).or_default().push((lost.key, lost.slot));
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (writer, mut lost) in by_writer {
         let Some((key, slot, reader)) = ctx.index.read_of(writer) else { continue };
         let own = ctx.index.key(key).senders(slot).iter().find(|one| one.row == writer);
@@ -67,25 +70,26 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             Details { writer, lost, reader, read },
         );
     }
-    tally.told(move |case| example(ctx, &case))
+    tally.told(move |case| describe(ctx, case), move |case, around| sentence(ctx, &case, around))
 }
 
-fn example(ctx: &Context<'_>, case: &Details) -> Example {
+fn describe(ctx: &Context<'_>, Details { writer, lost, reader, .. }: Details) -> Description {
+    Description::of_record(ctx, lost[0].0, lost[0].1, None)
+        .send(writer)
+        .breach(reader)
+        .with(Particulars::Torn(lost.iter().map(|&(key, slot)| Record { key, slot }).collect()))
+        .fault_near(ctx, ctx.history.time(writer), ctx.history.time(reader))
+}
+
+fn sentence(ctx: &Context<'_>, case: &Details, around: &str) -> String {
     const NAMED_MAX: usize = 4;
     let missing = Vec::from_iter(case.lost.iter().map(|(key, slot)| ctx.placed(*key, *slot, None)));
     let (reader, (key, slot, offset)) = (case.reader, case.read);
-    let (written, visible) = (ctx.history.time(case.writer), ctx.history.time(reader));
-    let (around, fault) = ctx.fault_near(written, visible);
-    let text = format!(
+    format!(
         "{} took effect only in part{around}: a consumer received {} ({}), but nobody ever received {}.",
         crate::words::capital(&ctx.op(case.writer)),
         ctx.placed(key, slot, offset),
         ctx.op(reader),
         crate::words::list_some(&missing, NAMED_MAX),
-    );
-    let (lost_key, lost_slot) = case.lost[0];
-    let mut example = ctx.example(lost_key, lost_slot, None, [case.writer, reader], text);
-    example.more.insert("lost".into(), json!(missing));
-    example.fault = fault;
-    example
+    )
 }

@@ -29,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    gaps::found(ctx, RULE, Class::Truncated, sentence)
+    gaps::found(ctx, Class::Truncated, sentence)
 }
 
 fn sentence(ctx: &Context<'_>, case: &Passed) -> String {

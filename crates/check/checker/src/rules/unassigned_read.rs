@@ -11,7 +11,9 @@
 //! Nothing is known of a process after an assign without an answer or after a restart, nor of a member after a poll that is not ok, whose
 //! rebalances may be missing. A subscription says nothing by itself: it may name a pattern, and it takes effect with the next rebalance.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -19,7 +21,7 @@ use crate::observations::{Field, Move, Op, has_rebalance_log, keys, moves, sough
 use crate::words::capital;
 use perjury_history::{Claim, F, KeyId, Kind, Process, Scalar};
 use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::UNASSIGNED_READ,
@@ -201,7 +203,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     {
         return Cases::default();
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut clients: FxHashMap<Process, Client> = FxHashMap::default();
     let mut seen = FxHashSet::default();
     for row in history.client_ops(|op| has_logs || op != Op::Send, |_| true) {
@@ -246,16 +248,24 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         }
         moves.iter().for_each(|one| client.holding.change(row, one));
     }
-    tally.told(move |Details { key, offset, proof, poll, how }| {
-        let (name, (around, fault)) = (ctx.key(key), ctx.fault_around(poll));
-        let reader =
-            if proof == poll { "yet it".into() } else { format!("afterwards {}", ctx.op(poll)) };
-        let text = format!(
-            "{} {how} {name}; {reader} returned records of that partition{around}.",
-            capital(&ctx.op(proof))
-        );
-        let mut example = ctx.note(Some(&name), offset, BTreeSet::from([proof, poll]), text);
-        example.fault = fault;
-        example
-    })
+    tally.told(
+        move |Details { key, offset, proof, poll, .. }| {
+            Description::of_partition(&ctx.key(key), offset)
+                .between(proof, poll)
+                .in_order_of_rows()
+                .fault_at(ctx, poll)
+        },
+        move |Details { key, proof, poll, how, .. }, around| {
+            let name = ctx.key(key);
+            let reader = if proof == poll {
+                "yet it".into()
+            } else {
+                format!("afterwards {}", ctx.op(poll))
+            };
+            format!(
+                "{} {how} {name}; {reader} returned records of that partition{around}.",
+                capital(&ctx.op(proof))
+            )
+        },
+    )
 }

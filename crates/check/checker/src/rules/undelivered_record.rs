@@ -5,7 +5,9 @@
 //! By the states of each acknowledged record below a start offset of the group (`perjury_spec::share`). Deliveries that no member saw count
 //! towards the limit, as far as an event can have cost them (`facts::sharing`).
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -27,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (one, breach, excuse) in
         sharing::breaches(ctx).filter(|_| ctx.history.deliveries.limits.is_some())
     {
@@ -39,13 +41,13 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (one, passed),
         );
     }
-    tally.told(move |(Shared { key, offset, sent, record, .. }, passed)| {
+    tally.told(move |(Shared {key, offset, sent, record, ..}, passed)| {let last = record.deliveries.last().into_iter().flat_map(|one| {
+[Some(one.row), one.answer.and_then(|answer| Some(answer.ended?.0))]
+});
+Description::of_partition(key, Some(offset)).send(sent).also(last.flatten().filter(|row| *row < passed)).breach(passed)}, move |(Shared {key, offset, sent, record, ..}, _), _| {
         let what = match record.count() {
             0 => "no member ever received it".to_owned(),
             seen => format!("no member accepted or rejected it, and it had only {seen} of {} deliveries", sharing::limits(ctx).deliveries),
         };
-        let text = format!("The share group is done with offset {offset} of {key}, which {} wrote, although {what}.", ctx.op(sent));
-        let last = record.deliveries.last().into_iter().flat_map(|one| [Some(one.row), one.answer.and_then(|answer| Some(answer.ended?.0))]);
-        ctx.note(Some(key), Some(offset), [sent].into_iter().chain(last.flatten().filter(|row| *row < passed)).chain([passed]), text)
-    })
+        format!("The share group is done with offset {offset} of {key}, which {} wrote, although {what}.", ctx.op(sent))})
 }

@@ -8,16 +8,17 @@
 //! Under the Jepsen contract they count too, and one more quirk of the reference checker applies: if the last ok operation is the first to poll
 //! a key that no ok operation ever sent to, what it polled there counts as unseen.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Rule,
+    Since, Tally,
+};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::KeyFates;
 use crate::facts::index::Slot;
 use crate::options::Contract;
-use crate::report::Example;
 use crate::words;
 use perjury_history::{KeyId, Kind};
-use serde_json::json;
 use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
@@ -36,7 +37,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for fates in ctx.fates() {
         let unseen = fates.unseen(ctx).count() as u64 + never_sent(ctx, fates.id);
         if unseen > 0 {
@@ -44,7 +45,10 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(0, fates.id, &[]).times(unseen).weight(-weight), (fates, unseen));
         }
     }
-    tally.told(move |(fates, n)| example(ctx, fates, n))
+    tally.told(
+        move |(fates, n)| describe(ctx, fates, n),
+        move |(fates, n), _| sentence(ctx, fates, n),
+    )
 }
 
 /// The values that the last ok operation polled of a key to which no ok operation sent, if nobody polled it before.
@@ -68,14 +72,22 @@ fn never_sent(ctx: &Context<'_>, id: KeyId) -> u64 {
     if first == Some(last) { polled.len() as u64 } else { 0 }
 }
 
-fn example(ctx: &Context<'_>, fates: &KeyFates, unseen: u64) -> Example {
+fn describe(ctx: &Context<'_>, fates: &KeyFates, count: u64) -> Description {
     const VALUES_MAX: usize = 32;
     let (id, key) = (fates.id, ctx.index.key(fates.id));
-    let slots: Vec<Slot> = fates.unseen(ctx).take(VALUES_MAX).collect();
-    let values: Vec<_> = slots.iter().map(|s| ctx.value(key, *s)).collect();
-    let ops: Vec<usize> = slots.iter().filter_map(|s| key.writer(*s)).take(4).collect();
+    let slots = Vec::from_iter(fates.unseen(ctx).take(VALUES_MAX));
+    let values = slots.iter().map(|slot| ctx.value(key, *slot)).collect();
+    let mut sends = slots.iter().filter_map(|slot| key.writer(*slot)).take(4);
+    Description::of_record(ctx, id, slots.first().copied().unwrap_or(Slot(0)), None)
+        .send(sends.next())
+        .also(sends)
+        .with(Particulars::Unseen { count, values })
+}
+
+fn sentence(ctx: &Context<'_>, fates: &KeyFates, unseen: u64) -> String {
+    let (id, key) = (fates.id, ctx.index.key(fates.id));
     let name = ctx.key(id);
-    let text = match values.first() {
+    match fates.unseen(ctx).next() {
         None => format!(
             "{} of {name} were first polled by the last operation, and no send to it was acknowledged.",
             words::counted(unseen, "value", "values")
@@ -83,14 +95,7 @@ fn example(ctx: &Context<'_>, fates: &KeyFates, unseen: u64) -> Example {
         Some(first) => format!(
             "When the history ended, no consumer had read {} of {name}, for instance value {}.",
             words::counted(unseen, "acknowledged record", "acknowledged records"),
-            words::value(first),
+            ctx.quoted(key, first),
         ),
-    };
-    let mut example = match slots.first() {
-        Some(slot) => ctx.example(id, *slot, None, ops, text),
-        None => ctx.example(id, Slot(0), None, [], text),
-    };
-    example.more.insert("unseen".into(), json!(unseen));
-    example.more.insert("values".into(), json!(values));
-    example
+    }
 }

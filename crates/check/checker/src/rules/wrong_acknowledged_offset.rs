@@ -6,7 +6,8 @@
 //! the record may have been at that offset and been lost, while an earlier attempt left a copy elsewhere.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise, Rule, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -34,16 +35,16 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for case in &ctx.misnamed {
         let excuse = ctx.promises.loss(ctx.acks(case.rows[0]));
         tally.add(Case::new(case.rows[0], case.key, &case.rows).excuse(excuse), *case);
     }
-    tally.told(move |case| {
+    tally.told(move |case| Description::of_record(ctx, case.key, case.slot, Some(case.named)).send(case.rows[0]).breach(case.rows[1]).fault_over(ctx, &case.rows), move |case, around| {
         let [sent, poll] = case.rows;
-        let (around, fault) = ctx.fault_over(&case.rows);
+
         let table = ctx.index.key(case.key);
-        let text = format!(
+        format!(
             "{} was told offset {} of {} for value {}{around}; {}, and {} returned value {} at offset {}.",
             capital(&ctx.op(sent)),
             case.named,
@@ -56,9 +57,5 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             ctx.op(poll),
             ctx.quoted(table, case.slot),
             case.found,
-        );
-        let mut example = ctx.example(case.key, case.slot, Some(case.named), [sent, poll], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

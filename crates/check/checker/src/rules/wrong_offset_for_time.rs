@@ -13,8 +13,10 @@
 //!
 //! An empty response is not a sound case if a former leader may have sent it.
 
+use super::description::Lookup;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise,
+    Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -22,11 +24,9 @@ use crate::facts::excuse::Excuse;
 use crate::facts::excuse::Need;
 use crate::facts::index::Slot;
 use crate::observations::{Ends, HIGH_WATERMARK, TimeLookup, time_lookups};
-use crate::report::Example;
 use crate::words::capital;
 use perjury_history::KeyId;
 use perjury_model::points::{Points, by_name};
-use serde_json::json;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -224,7 +224,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let times = times(ctx, &answers);
     let known = times.iter().filter_map(|(at, ts)| Some((*at, (*ts)?)));
     let records = by_name(known.map(|((key, offset), ts)| (key, [offset, ts], (offset, ts))));
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for answer in answers {
         let wrong = if answer.is_for_largest {
             let none_later =
@@ -247,7 +247,10 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(case, (answer, evidence));
         }
     }
-    tally.told(move |(answer, evidence)| example(ctx, &answer, evidence))
+    tally.told(
+        move |(answer, evidence)| describe(ctx, &answer, evidence),
+        move |(answer, evidence), around| sentence(ctx, &answer, evidence, around),
+    )
 }
 
 /// The row that contradicts the answer.
@@ -260,19 +263,38 @@ fn proof(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Option<usize
     }
 }
 
-fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
+fn describe(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Description {
+    let &Answer { key, asked, is_for_largest, offset: told, row, .. } = answer;
+    let offset = if let Evidence::Record(at, _) = evidence { Some(at) } else { told };
+    let place = match offset.and_then(|offset| read_at(ctx, key, offset)) {
+        Some(slot) => Description::of_record(ctx, key, slot, offset),
+        None => Description::of_partition(&ctx.key(key), offset),
+    };
+    let other = proof(ctx, answer, evidence).unwrap_or(row);
+    let lookup = Lookup {
+        row,
+        asked: (!is_for_largest).then_some(asked),
+        largest: is_for_largest.then_some(asked),
+        told,
+    };
+    place
+        .between(row.min(other), row.max(other))
+        .with(Particulars::Lookup(lookup))
+        .fault_at(ctx, row)
+}
+
+fn sentence(ctx: &Context<'_>, answer: &Answer, evidence: Evidence, around: &str) -> String {
     let key = ctx.key(answer.key);
     let mut reply = answer.offset.map_or_else(|| "no record".into(), |at| format!("offset {at}"));
-    let mut offset = answer.offset;
+
     let but = match evidence {
         Evidence::Record(at, ts) => {
-            if let Some(named) = answer
-                .ts
-                .filter(|named| (offset == Some(at) || answer.is_for_largest) && *named != ts)
-            {
+            if let Some(named) = answer.ts.filter(|named| {
+                (answer.offset == Some(at) || answer.is_for_largest) && *named != ts
+            }) {
                 reply = format!("{reply} with the timestamp {named}");
             }
-            offset = Some(at);
+
             format!("the record at offset {at} has timestamp {ts}")
         }
         Evidence::Deleted(row) => format!("{} had deleted it", ctx.op(row)),
@@ -284,27 +306,12 @@ fn example(ctx: &Context<'_>, answer: &Answer, evidence: Evidence) -> Example {
         }
         Evidence::End(end, None) => format!("nothing was ever written from offset {end} on"),
     };
-    let (around, fault) = ctx.fault_around(answer.row);
     let wanted = match answer.is_for_largest {
         true => format!("record of {key} with the largest timestamp"),
         false => format!("first record of {key} at or after timestamp {}", answer.asked),
     };
-    let text = format!(
+    format!(
         "{} asked for the {wanted} and was told {reply}{around}; {but}.",
         capital(&ctx.op(answer.row)),
-    );
-    let mut rows: Vec<usize> =
-        proof(ctx, answer, evidence).into_iter().chain([answer.row]).collect();
-    rows.sort_unstable();
-    let mut example = match offset.and_then(|offset| read_at(ctx, answer.key, offset)) {
-        Some(slot) => ctx.example(answer.key, slot, offset, rows, text),
-        None => ctx.note(Some(&key), offset, rows, text),
-    };
-    example.more.insert(
-        if answer.is_for_largest { "largest" } else { "asked" }.into(),
-        json!(answer.asked),
-    );
-    example.more.insert("told".into(), json!(answer.offset));
-    example.fault = fault;
-    example
+    )
 }

@@ -9,7 +9,8 @@
 //! that of its commit: with KIP-848 that may still be its epoch.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
+    Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -55,7 +56,7 @@ fn had_given_up(ctx: &Context<'_>, claim: &Accepted, own: Option<&Assignment>) -
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for claim in &observed.accepted {
         let Accepted { at: (group, key), member, invoked, .. } = claim;
         // Generation -1 is used to commit for a group without members.
@@ -73,11 +74,10 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(claim, by)| {
+    tally.told(move |(claim, by)| Description::of_partition(&claim.at.1, Some(claim.offset)).between(by.row, claim.row).fault_at(ctx, claim.row), move |(claim, by), around| {
         let Accepted { at: (group, key), member, generation, row, offset, .. } = claim;
         let generation = generation.unwrap_or_default();
-        let (around, fault) = ctx.fault_around(*row);
-        let text = format!(
+                format!(
             "{key} was given to member {}{} in generation {}, as {} shows; {}, invoked afterwards by member {member} of \
              generation {generation}, was accepted and committed offset {offset}{around}.",
             by.member,
@@ -85,9 +85,5 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             by.generation.unwrap_or_default(),
             ctx.op(by.row),
             ctx.op(*row),
-        );
-        let mut example = ctx.note(Some(key), Some(*offset), [by.row, *row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

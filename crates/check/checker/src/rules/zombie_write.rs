@@ -8,7 +8,8 @@
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
+    Tally,
 };
 use crate::catalogue::transactions;
 use crate::cold::Gather;
@@ -70,7 +71,7 @@ fn fenced(
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     if observed.inits.values().all(|inits| inits.len() < 2) {
         return Cases::default();
     }
@@ -113,13 +114,13 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(case, (i, by, read));
         }
     }
-    tally.told(move |(i, by, read)| {
-        let (around, fault) = ctx.fault_around(i);
-        let effect = match read {
+    tally.told(move |(i, by, read)| {let record = read.map(|(id, slot, _)| Description::of_record(ctx, id, slot, None));
+record.unwrap_or_default().between(by.row, i).also(read.map(|(.., row)| row)).fault_at(ctx, i)}, move |(i, by, read), around| {
+                let effect = match read {
             Some((id, slot, row)) => format!("{} read {}", ctx.op(row), ctx.placed(id, slot, None)),
             None => "it was acknowledged".into(),
         };
-        let text = format!(
+        format!(
             "Client {} took over the transactional id with {}; {}, {} afterwards{around}, took effect: {effect}.",
             by.process,
             ctx.op(by.row),
@@ -129,13 +130,5 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             } else {
                 "whose commit its former owner requested"
             },
-        );
-        let rows = [Some(by.row), Some(i), read.map(|r| r.2)].into_iter().flatten();
-        let mut example = match read {
-            Some((id, slot, _)) => ctx.example(id, slot, None, rows, text),
-            None => ctx.note(None, None, rows, text),
-        };
-        example.fault = fault;
-        example
-    })
+        )})
 }

@@ -2,10 +2,13 @@
 
 use super::ShrinkError;
 use crate::catalogue::log::IMPOSSIBLE_ANSWER;
+use crate::listed::{self, Checked, ListedCase, Observed};
+use crate::options::Model;
 use crate::options::Options;
-use crate::report::{Anomaly, Example, Judgement, Report};
+use crate::report::{Judgement, Report};
+use perjury_history::History;
 use perjury_history::Scalar;
-use serde_json::Value;
+use perjury_linear::Limits;
 
 /// How many cases of a smaller history are looked at.
 const EXAMPLES_MAX: usize = 256;
@@ -39,16 +42,17 @@ pub(super) struct Case {
     offset: Option<i64>,
     /// The rows of the case, ascending.
     pub(super) rows: Vec<usize>,
-    facts: Vec<(String, Value)>,
+    observed: Observed,
 }
-
-/// What a case says that does not change when other operations are removed.
-const FACTS: [&str; 7] =
-    ["values", "offsets", "rule", "attempts", "corrupt", "figure", "found_instead"];
 
 impl Case {
     /// The most informative case of the anomaly of this name, else of the worst violation.
-    pub(super) fn of(report: &Report, wanted: Option<&str>) -> Result<Self, ShrinkError> {
+    pub(super) fn of(
+        history: &History,
+        report: &Report,
+        options: &Options,
+        wanted: Option<&str>,
+    ) -> Result<Self, ShrinkError> {
         let name = match wanted {
             Some(name) => name.to_owned(),
             None => {
@@ -60,22 +64,25 @@ impl Case {
             let found = report.anomalies.keys().cloned().collect();
             return Err(ShrinkError::NotFound { wanted: name, found });
         };
-        let Some(example) = anomaly.examples.first() else {
+        let listed = match report.ledger.is_some() && report.model == Model::Kafka.as_str() {
+            true => checked(history, options).cases(&name),
+            false => listed::of_other_checker(report, &name),
+        };
+        let Some(ListedCase { key, value, offset, mut rows, observed }) = listed.into_iter().next()
+        else {
             return Err(ShrinkError::NoCase(name));
         };
-        let row = |op: &u64| usize::try_from(*op).unwrap_or(usize::MAX);
-        let mut rows: Vec<usize> = example.ops.iter().map(row).collect();
         rows.sort_unstable();
         rows.dedup();
         Ok(Case {
             needs_all: anomaly.analysis == "linearizability",
             needs_earlier: name == IMPOSSIBLE_ANSWER.name,
             judgement: anomaly.judgement,
-            key: example.key.clone(),
-            value: example.value.clone(),
-            offset: example.offset,
+            key,
+            value,
+            offset,
             rows,
-            facts: facts(example),
+            observed,
             name,
         })
     }
@@ -89,44 +96,34 @@ impl Case {
         Options { threads: 1, examples_max: EXAMPLES_MAX, search_steps, rules, ..options.clone() }
     }
 
-    /// Whether a report on the rows `rows` of the whole history shows the case.
-    pub(super) fn is_in(&self, report: &Report, likeness: Likeness, rows: &[usize]) -> bool {
-        let Some(anomaly) = report.anomalies.get(&self.name) else { return false };
-        anomaly.judgement == self.judgement && self.is_among(anomaly, likeness, rows)
+    /// Whether the check of the rows `rows` of the whole history shows the case.
+    pub(super) fn is_in(&self, checked: &Checked, likeness: Likeness, rows: &[usize]) -> bool {
+        let found = checked.report.anomalies.get(&self.name);
+        let mut alike = checked
+            .cases(&self.name)
+            .into_iter()
+            .filter(|one| one.key == self.key && one.value == self.value);
+        found.is_some_and(|anomaly| anomaly.judgement == self.judgement)
+            && match likeness {
+                Likeness::Name => true,
+                Likeness::Value => alike.next().is_some(),
+                Likeness::Same => alike.any(|one| self.is(&one, rows)),
+            }
     }
 
-    fn is_among(&self, anomaly: &Anomaly, likeness: Likeness, rows: &[usize]) -> bool {
-        let about = |e: &&Example| e.key == self.key && e.value == self.value;
-        let mut alike = anomaly.examples.iter().filter(about);
-        match likeness {
-            Likeness::Name => true,
-            Likeness::Value => alike.next().is_some(),
-            Likeness::Same => alike.any(|e| self.is(e, rows)),
-        }
-    }
-
-    fn is(&self, example: &Example, rows: &[usize]) -> bool {
-        let of = |op: &u64| usize::try_from(*op).ok().and_then(|at| rows.get(at).copied());
-        let mut ops: Vec<usize> = example.ops.iter().filter_map(of).collect();
-        ops.sort_unstable();
-        ops.dedup();
-        let facts = facts(example);
-        example.offset == self.offset && ops == self.rows && facts == self.facts
+    fn is(&self, other: &ListedCase, rows: &[usize]) -> bool {
+        let mut own = Vec::from_iter(other.rows.iter().filter_map(|at| rows.get(*at).copied()));
+        own.sort_unstable();
+        own.dedup();
+        other.offset == self.offset && own == self.rows && other.observed == self.observed
     }
 }
 
-/// The stable facts of an example. Rows inside of them are left out, since they are compared as operations.
-fn facts(example: &Example) -> Vec<(String, Value)> {
-    let known =
-        FACTS.iter().filter_map(|name| Some(((*name).to_owned(), example.more.get(*name)?)));
-    known.map(|(name, value)| (name, bare(value))).collect()
-}
-
-/// Keeps only the final states of a search's attempts: the rest refers to rows.
-fn bare(value: &Value) -> Value {
-    let states = value.as_array().map(|items| items.iter().filter_map(|i| i.get("state")));
-    match states.map(|s| s.cloned().collect::<Vec<Value>>()) {
-        Some(states) if !states.is_empty() => Value::Array(states),
-        _ => value.clone(),
-    }
+/// Checks a history within the budget of the options.
+pub(super) fn checked(history: &History, options: &Options) -> Checked {
+    crate::check::checked(
+        history,
+        options,
+        &mut Limits::new(options.search_steps, options.search_bytes),
+    )
 }

@@ -1,9 +1,9 @@
 //! The search: neighbourhoods, then delta debugging.
 
-use super::case::{Case, Likeness};
+use super::case::{Case, Likeness, checked};
 use super::parts::{self, Unit};
 use super::{Progress, build};
-use crate::check::check;
+
 use crate::cold::Gather;
 use crate::options::Options;
 use perjury_history::{Event, History, KeyId};
@@ -105,8 +105,7 @@ impl<'a> Search<'a> {
         events.sort_unstable_by_key(|(row, _)| *row);
         let (rows, events): (Vec<usize>, Vec<Event>) = events.into_iter().unzip();
         let history = build(self.history.header.clone(), &events);
-        let report = check(&history, &self.options);
-        self.case.is_in(&report, self.likeness, &rows)
+        self.case.is_in(&checked(&history, &self.options), self.likeness, &rows)
     }
 
     /// The operations that began before the case and all that overlap with these, if they show it; otherwise all.

@@ -115,7 +115,7 @@ pub fn shrink(
     anomaly: Option<&str>,
     go_on: &mut dyn FnMut(Progress) -> bool,
 ) -> Result<Shrunk, ShrinkError> {
-    let case = Case::of(report, anomaly)?;
+    let case = Case::of(history, report, options, anomaly)?;
     let mut search = Search::new(history, options, &case, go_on);
     // A trial of an application proves something only as a whole, and beside its rehearsals.
     let example = report.anomalies.get(&case.name).and_then(|anomaly| anomaly.examples.first());

@@ -4,16 +4,19 @@ use super::carried::is_routine;
 use super::live::LiveViolation;
 use super::tally::Tally;
 use super::window::Window;
-use crate::check::check_rules;
+use crate::check::with_judged_cases;
 use crate::cold::Order;
+use crate::examples;
 use crate::names;
 use crate::observations::Op;
 use crate::options::{Contract, Model, Options};
-use crate::report::{Example, Judgement};
+use crate::report::Judgement;
 use crate::rules::Definite::{
     self, AllSends, Has, Keeps, KnownProducers, NoGroups, NothingRemoved, OneCopy, OwnValue, States,
 };
 use crate::rules::RULES;
+use crate::rules::description::Description;
+use crate::subject::Subject;
 use perjury_history::{
     Acks, Claim, ClaimSource, Claims, Configuration, Header, HistoryBuilder, Process, Scalar,
     SubVia,
@@ -36,7 +39,7 @@ pub(super) fn options(header: &Header, asked: &Options) -> Options {
     // Jepsen counts steps in a version order that later events change. What offsets prove is among its cases in the end.
     if asked.contract == Contract::Jepsen {
         let rules =
-            check_rules(&HistoryBuilder::new(header.clone()).finish(), &options).contract.rules;
+            Subject::read(&HistoryBuilder::new(header.clone()).finish(), &options).rules(false);
         let prohibited = || rules.iter().filter(|rule| rule.judgement == Judgement::Violation);
         options.rules = options.rules.among(|name| prohibited().any(|rule| rule.anomaly == name));
         options.contract = Contract::Kafka;
@@ -55,35 +58,45 @@ pub(super) fn violations(window: &Window, options: &Options, tally: &Tally) -> V
     options = lost.fold(options, |options, (claim, holds)| options.assuming(claim, holds));
     // Each record of a forgotten send would be a case.
     options.rules = options.rules.among(|name| name != names::PHANTOM_READ || window.is_whole());
-    let report = check_rules(history, &options);
-    let grounds = Grounds { window, options: &options, claims, config: &report.contract.config };
-    let mut all = Vec::new();
-    for (anomaly, needs) in definite() {
-        let found = report.anomalies.get(anomaly).filter(|found| found.violations > 0);
-        let Some(found) = found.filter(|_| needs.iter().all(|need| grounds.meet(*need))) else {
-            continue;
-        };
-        let is_by_value = needs.iter().any(|need| matches!(need, OwnValue));
-        let cases = found.listed_examples().iter();
-        let cases = cases.filter(|case| !is_by_value || grounds.has_own_value(case, tally));
-        all.extend(cases.filter_map(|case| violation(window, anomaly, case)));
-    }
+    let all = with_judged_cases(history, &options, |ctx, all| {
+        let grounds = Grounds { window, options: &options, claims, config: &ctx.promises.config };
+        let mut definite = Vec::new();
+        for judged in all.iter().filter(|judged| judged.is_violated()) {
+            let needs =
+                judged.rule.definite.filter(|needs| needs.iter().all(|need| grounds.meet(*need)));
+            let Some(needs) = needs else { continue };
+            let is_by_value = needs.iter().any(|need| matches!(need, OwnValue));
+            let mut cases = judged.whole.worst_listed().to_vec();
+            cases.retain(|one| !is_by_value || grounds.has_own_value(&one.description, tally));
+            for (one, sentence) in cases.iter().zip(examples::sentences(ctx, judged, &cases)) {
+                definite.extend(violation(window, judged.name(), &one.description, sentence));
+            }
+        }
+        definite
+    });
+    let mut all = all.unwrap_or_default();
     all.order_by_key(|violation| violation.event);
     all
 }
 
-fn violation(window: &Window, anomaly: &'static str, case: &Example) -> Option<LiveViolation> {
-    let mut ops: Vec<u64> = case.ops.iter().map(|row| window.event(*row)).collect::<Option<_>>()?;
+fn violation(
+    window: &Window,
+    anomaly: &'static str,
+    case: &Description,
+    sentence: String,
+) -> Option<LiveViolation> {
+    let mut ops: Vec<u64> =
+        case.operations.iter().map(|row| window.event(*row as u64)).collect::<Option<_>>()?;
     ops.sort_unstable();
     ops.dedup();
     Some(LiveViolation {
         anomaly,
         event: *ops.last()?,
         ops,
-        key: case.key.clone()?,
+        key: case.partition.clone()?,
         offset: case.offset,
         value: case.value.clone(),
-        sentence: case.sentence.clone(),
+        sentence,
     })
 }
 
@@ -150,8 +163,8 @@ impl Grounds<'_> {
     }
 
     /// Whether the value of a case identifies its record.
-    fn has_own_value(&self, case: &Example, tally: &Tally) -> bool {
-        let key = case.key.as_deref().unwrap_or_default();
+    fn has_own_value(&self, case: &Description, tally: &Tally) -> bool {
+        let key = case.partition.as_deref().unwrap_or_default();
         let is_tombstone =
             matches!(&case.value, Some(Scalar::Str(text)) if &**text == Scalar::TOMBSTONE);
         let may_be_older = !self.claims.states(Claim::StartedEmpty)

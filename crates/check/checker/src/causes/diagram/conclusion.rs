@@ -1,15 +1,17 @@
 //! What is wrong with the last operation of a case, and which offsets that concerns.
 
-use super::Case;
+use super::case::Case;
 use super::sketch::{Drawn, Moment, Sketch, cell};
-use crate::causes::{chain, read_after, slots};
-use crate::details;
+use crate::causes::chain;
+use crate::causes::records::read_after;
+use crate::causes::records::slots;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::finding::diagram::{Cell, Mark};
 use crate::names;
 use crate::names::cause;
-use crate::observations::Deletion;
+use crate::observations::{Deletion, FIGURES};
+use crate::rules::description::Particulars;
 use crate::words;
 use perjury_history::KeyId;
 
@@ -34,20 +36,20 @@ fn damaged(first: i64, last: i64, label: impl Into<String>) -> Cell {
 pub(super) fn draw(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) {
     let ctx = sketch.ctx;
     let is_unread = matches!(case.anomaly, names::LOST_WRITE | names::LOST_TAIL | names::UNSEEN);
-    if is_unread && case.rows().next() == Some(last) && passing(ctx, case).is_none() {
+    if is_unread && case.stated.send == Some(last) && passing(ctx, case).is_none() {
         let log = sketch.part(case.key);
         if let (Some(cause::MISSING_BATCH_ACCEPTED), [_, next]) = (case.cause, case.chain) {
             let (producer, label) = (sketch.actor(last), format!("the next batch: {}", next.label));
             sketch.add(sketch.of(next), producer, label).coming_from(log);
         }
         let what = case
-            .example
+            .stated
             .value
             .as_ref()
             .map_or("it".into(), |value| format!("value {}", words::value(value)));
         sketch.add(Moment::MAX, log, format!("no consumer ever receives {what}")).untimed();
     }
-    let found = of_records(ctx, case, last)
+    let found = of_records(ctx, case)
         .or_else(|| of_groups(ctx, case, last))
         .or_else(|| of_offsets(ctx, case, last))
         .or_else(|| Some((Says::Also(remark(ctx, case, last)?), Vec::new())));
@@ -68,10 +70,10 @@ pub(super) fn draw(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) {
 
 /// Draws that the two values of a case were sent in the other order.
 fn order_of_sending(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) -> Option<()> {
-    let values = details::values(case.example)?;
-    let (log, rows) = (sketch.part(case.key), [case.rows().next()?, last]);
+    let Particulars::Jump { values, .. } = &case.stated.particulars else { return None };
+    let (log, rows) = (sketch.part(case.key), [case.stated.promise?, last]);
     for ((verb, row), value) in ["sends", "then sends"].into_iter().zip(rows).zip(values) {
-        let (sent, value) = (sketch.ctx.invoked(row)?, words::value(&value));
+        let (sent, value) = (sketch.ctx.invoked(row)?, words::value(value));
         let producer = sketch.client("producer", row);
         sketch.add(sketch.at(sent), producer, format!("{verb} value {value}")).going_to(log);
     }
@@ -81,11 +83,11 @@ fn order_of_sending(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) -
 /// The first read beyond a record that was lost: its row, and what it shows.
 pub(super) fn passing(ctx: &Context<'_>, case: &Case<'_>) -> Option<(usize, String)> {
     let is_lost = matches!(case.anomaly, names::LOST_WRITE | names::TORN_TRANSACTION);
-    let ((key, _), offset) = (case.record(ctx).filter(|_| is_lost)?, case.example.offset?);
+    let ((key, _), offset) = (case.record().filter(|_| is_lost)?, case.stated.offset?);
     let table = ctx.index.key(key);
     let mut others = slots(ctx, key, offset, None).into_iter();
     if let Some((row, other)) = others.find_map(|slot| Some((table.first_read(slot)?, slot))) {
-        let (found, lost) = (ctx.quoted(table, other), words::value(case.example.value.as_ref()?));
+        let (found, lost) = (ctx.quoted(table, other), words::value(case.stated.value.as_ref()?));
         return Some((row, format!("receives value {found} at offset {offset}, not value {lost}")));
     }
     let (row, next) = read_after(ctx, key, offset)?;
@@ -94,27 +96,26 @@ pub(super) fn passing(ctx: &Context<'_>, case: &Case<'_>) -> Option<(usize, Stri
 
 /// The first two offsets of a duplicate.
 pub(super) fn copies(case: &Case<'_>) -> Option<[i64; 2]> {
-    let mut offsets = details::offsets(case.example).filter(|_| case.anomaly == names::DUPLICATE);
-    Some([offsets.next()?, offsets.next()?])
+    case.stated.copies().first_chunk().copied()
 }
 
 pub(super) fn copies_excerpt(sketch: &mut Sketch<'_, '_>, case: &Case<'_>) {
     if let (Some([first, second]), Some(value)) =
-        (copies(case), case.example.value.as_ref().map(words::value))
+        (copies(case), case.stated.value.as_ref().map(words::value))
     {
         let again = damaged(second, second, format!("value {value} again"));
         sketch.excerpt(case.key, [plain(first, format!("value {value}")), again]);
     }
 }
 
-fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusion> {
-    let (offset, value) = (case.example.offset?, words::value(case.example.value.as_ref()?));
+fn of_records(ctx: &Context<'_>, case: &Case<'_>) -> Option<Conclusion> {
+    let (offset, value) = (case.stated.offset?, words::value(case.stated.value.as_ref()?));
     let it = |fate: &str| vec![damaged(offset, offset, format!("value {value}: {fate}"))];
     Some(match case.anomaly {
         names::LOST_WRITE => (Says::Instead(passing(ctx, case)?.1), it("acknowledged, and lost")),
         names::LOST_LAST_VALUE => {
-            let (key, older) = details::older_value(case.example)?;
-            let (missing, newest) = match details::is_tombstone(case.example) {
+            let (key, older) = case.stated.older_value()?;
+            let (missing, newest) = match case.stated.is_tombstone() {
                 true => ("its tombstone".to_owned(), "tombstone"),
                 false => (format!("value {value}"), "newest value"),
             };
@@ -125,12 +126,11 @@ fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
             ];
             (Says::Instead(label), cells)
         }
-        names::CORRUPT_RECORD if details::meant_for(case.example).is_some() => {
-            let other = details::meant_for(case.example)?;
+        names::CORRUPT_RECORD if let Particulars::MeantFor(other) = &case.stated.particulars => {
             (Says::Also(format!(", but it was sent to {other}")), it("of another partition"))
         }
-        names::CORRUPT_RECORD => {
-            let what = details::corrupt(case.example)?.replace("checksum", "content");
+        names::CORRUPT_RECORD if let Particulars::Changed(part) = &case.stated.particulars => {
+            let what = part.replace("checksum", "content");
             (Says::Also(format!(", but its {what} is not what was sent")), it("changed"))
         }
         names::TRUNCATED_LOG | names::STALE_READ => (
@@ -159,7 +159,7 @@ fn of_records(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
             let second = damaged(offset, offset, format!("value {value}, sent second"));
             (Says::Instead(label), vec![second, plain(at, format!("value {first}, sent first"))])
         }
-        names::EXACTLY_ONCE_VIOLATION if case.rows().all(|row| row == last) => (
+        names::EXACTLY_ONCE_VIOLATION if case.stated.breach.is_none() => (
             Says::Also(format!(", but offset {offset} was never processed")),
             it("never processed"),
         ),
@@ -176,18 +176,20 @@ fn before_jump(
     case: &Case<'_>,
     records: impl Fn(usize, &mut dyn FnMut(KeyId, Slot, Option<i64>)),
 ) -> Option<(String, i64)> {
-    let value = details::values(case.example)?.into_iter().next()?;
+    let Particulars::Jump { values: [value, _], .. } = &case.stated.particulars else {
+        return None;
+    };
     let (key, mut found) = (ctx.key_named(case.key)?, None);
-    records(case.rows().next()?, &mut |of, slot, offset| {
-        if of == key && ctx.value(ctx.index.key(key), slot) == value {
+    records(case.stated.promise?, &mut |of, slot, offset| {
+        if of == key && ctx.value(ctx.index.key(key), slot) == *value {
             found = offset.or(found);
         }
     });
-    Some((words::value(&value), found?))
+    Some((words::value(value), found?))
 }
 
 fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusion> {
-    let (observed, first) = (ctx.observed(), case.rows().next()?);
+    let (observed, first) = (ctx.observed(), case.stated.promise?);
     let start = || observed.starts.iter().find(|s| s.row == last && s.at.1 == case.key);
     let committed = || {
         let claim = observed.accepted.iter().find(|c| c.row == first && c.at.1 == case.key);
@@ -195,7 +197,7 @@ fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusi
     };
     Some(match case.anomaly {
         names::SKIPPED_PAST_COMMIT => {
-            let (from, start) = (case.example.offset?, start()?.offset);
+            let (from, start) = (case.stated.offset?, start()?.offset);
             let skipped = damaged(from, start - 1, "skipped");
             let label = format!("starts at offset {start}, skipping {}", skipped.offsets());
             let done = committed().map(|offset| plain(offset - 1, "covered by the commit"));
@@ -210,13 +212,12 @@ fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusi
             (Says::Instead(label), Vec::from_iter(again))
         }
         names::COMMIT_REGRESSION => {
-            let again = case.example.offset.zip(committed());
+            let again = case.stated.offset.zip(committed());
             let again = again.map(|(told, to)| damaged(told, to - 1, "would be read again"));
             (Says::Also(": the group has gone back".to_owned()), Vec::from_iter(again))
         }
         names::STARVED_PARTITION => {
-            let (offset, ms) = (case.example.offset?, details::ms(case.example)?);
-            let long = words::duration(ms.saturating_mul(1_000_000));
+            let (offset, long) = (case.stated.offset?, words::duration(case.stated.duration?));
             let label = format!("still has not received offset {offset}, after {long} of polling");
             (Says::Instead(label), vec![damaged(offset, offset, "in the log, but not delivered")])
         }
@@ -225,7 +226,7 @@ fn of_groups(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusi
 }
 
 fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclusion> {
-    let offset = case.example.offset;
+    let offset = case.stated.offset;
     Some(match case.anomaly {
         names::LOST_HEAD => {
             let start = log_start(ctx, case, last)?;
@@ -234,22 +235,22 @@ fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
             (Says::Instead(label), vec![gone, plain(start, "log start offset")])
         }
         names::DELETED_RECORD_READ => {
-            let first = case.rows().next();
+            let first = case.stated.promise;
             let is_it = |d: &&Deletion| d.ended == first && d.key == case.key;
             let below = ctx.observed().deletions.iter().find(is_it)?.below?;
             let kept = damaged(offset?, below.saturating_sub(1), "deleted, but still there");
             let cells = vec![kept, plain(below, "where the log should start")];
             (Says::Also(format!(", although the log should start at offset {below}")), cells)
         }
-        names::WRONG_OFFSET_FOR_TIME if details::largest(case.example).is_some() => {
-            let told = details::told(case.example)?;
+        names::WRONG_OFFSET_FOR_TIME if case.stated.lookup()?.largest.is_some() => {
+            let told = case.stated.lookup()?.told?;
             let label =
                 format!("asks for the record with the largest timestamp; is told offset {told}");
             (Says::Instead(label), vec![damaged(told, told, "not the largest timestamp")])
         }
         names::WRONG_OFFSET_FOR_TIME => {
-            let asked = details::asked(case.example)?;
-            let told = details::told(case.example);
+            let lookup = case.stated.lookup()?;
+            let (asked, told) = (lookup.asked?, lookup.told);
             let answer =
                 told.map_or_else(|| "that there is none".to_owned(), |at| format!("offset {at}"));
             let label =
@@ -266,7 +267,7 @@ fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
 /// What is wrong with the last operation, where no excerpt of the log would add to that.
 fn remark(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<String> {
     let is_answer = |row: usize| ctx.observed().ends.iter().any(|ends| ends.row == row);
-    let first = case.rows().next()?;
+    let first = case.stated.promise.unwrap_or(last);
     Some(match case.anomaly {
         names::PHANTOM_COMMIT => ", which no member had committed".into(),
         names::ZOMBIE_COMMIT => {
@@ -284,11 +285,11 @@ fn remark(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<String> {
         }
         names::HANGING_TRANSACTION => ": read_committed consumers are stuck".into(),
         names::STALE_READ if is_answer(last) => {
-            format!(", although offset {} was in the log", case.example.offset?)
+            format!(", although offset {} was in the log", case.stated.offset?)
         }
         names::EARLY_READ if is_answer(last) => ": the record was not stable yet".into(),
-        names::OFFSET_REGRESSION if first != last && is_answer(first) && is_answer(last) => {
-            format!(": the {} has gone back", details::figure(case.example)?)
+        names::OFFSET_REGRESSION if let Particulars::WentBack(figure) = case.stated.particulars => {
+            format!(": the {} has gone back", FIGURES[figure])
         }
         _ => return None,
     })

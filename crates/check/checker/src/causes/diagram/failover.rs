@@ -1,6 +1,6 @@
 //! Failovers: a lane for each broker, with when it led and which faults it had.
 
-use super::Case;
+use super::case::Case;
 use super::conclusion::passing;
 use super::sketch::{Drawn, Sketch, is_of_broker, row_of};
 use crate::causes::chain::RECEIVE;

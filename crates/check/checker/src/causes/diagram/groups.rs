@@ -1,6 +1,6 @@
 //! Groups: the members, what they owned, and what they committed to their coordinator or heard from it.
 
-use super::Case;
+use super::case::Case;
 use super::sketch::{Drawn, Moment, Sketch, is_of_broker};
 use crate::facts::Context;
 use crate::finding::diagram::State;
@@ -70,7 +70,7 @@ pub(super) fn background(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, end: usiz
 
 /// The last commit before an answer that nobody had committed.
 pub(super) fn last_commit(ctx: &Context<'_>, case: &Case<'_>) -> Option<usize> {
-    let asked = case.rows().next_back().filter(|_| case.anomaly == names::PHANTOM_COMMIT)?;
+    let asked = case.stated.breach.filter(|_| case.anomaly == names::PHANTOM_COMMIT)?;
     let answer = ctx.observed().committed.iter().find(|a| a.row == asked && a.at.1 == case.key)?;
     let before = ctx.observed().accepted.iter().filter(|c| c.at == answer.at && c.row < asked);
     before.map(|claim| claim.row).max()

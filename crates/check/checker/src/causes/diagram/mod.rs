@@ -3,6 +3,7 @@
 //! An event is what a client or a broker recorded. Steps that nobody records, such as markers and lost answers, are drawn only where
 //! a proved cause implies them, and are marked as inferred.
 
+mod case;
 mod conclusion;
 mod failover;
 mod groups;
@@ -12,13 +13,12 @@ mod retries;
 mod sketch;
 mod transactions;
 
+use self::case::Case;
 use crate::facts::Context;
-use crate::facts::index::Slot;
+use crate::finding::Finding;
 use crate::finding::diagram::{Diagram, Mark};
-use crate::finding::{Finding, Link};
 use crate::names::cause;
-use crate::report::Example;
-use perjury_history::KeyId;
+use crate::rules::description::Description;
 
 /// The causes that are told by what the brokers did.
 const OF_REPLICAS: [&str; 10] = [
@@ -34,44 +34,20 @@ const OF_REPLICAS: [&str; 10] = [
     cause::UNCLEAN_ELECTION,
 ];
 
-/// The case that is drawn.
-struct Case<'a> {
-    anomaly: &'a str,
-    cause: Option<&'a str>,
-    example: &'a Example,
-    /// The example's topic-partition.
-    key: &'a str,
-    /// The proof of the cause, if it is about this example.
-    chain: &'a [Link],
-}
-
-impl Case<'_> {
-    /// The rows that show it.
-    fn rows(&self) -> impl DoubleEndedIterator<Item = usize> {
-        self.example.ops.iter().filter_map(|op| usize::try_from(*op).ok())
-    }
-
-    /// The example's record.
-    fn record(&self, ctx: &Context<'_>) -> Option<(KeyId, Slot)> {
-        super::case::record_of(ctx, self.example).map(|record| (record.key, record.slot))
-    }
-}
-
-/// Draws this example of the finding's anomaly. `is_proved` says whether the finding's chain is a proof about it.
+/// Draws this case of the finding's anomaly. `is_proved` says whether the finding's chain is a proof about it.
 pub(super) fn draw(
     ctx: &Context<'_>,
     finding: &Finding,
-    example: &Example,
+    stated: &Description,
     is_proved: bool,
 ) -> Option<Diagram> {
-    // A cycle has a picture of its own.
-    let key = example.key.as_deref().filter(|_| !example.more.contains_key("steps"))?;
+    let key = stated.partition.as_deref()?;
     let chain = if is_proved { finding.chain.as_slice() } else { &[] };
     let (anomaly, cause) = (finding.anomaly.as_str(), finding.cause.as_deref());
-    let case = Case { anomaly, cause, example, key, chain };
+    let case = Case { anomaly, cause, stated, key, chain };
     let special = if cause.is_some_and(|cause| OF_REPLICAS.contains(&cause)) {
         Some(failover::draw(ctx, &case, finding))
-    } else if let Some(transaction) = transactions::find(ctx, anomaly, example) {
+    } else if let Some(transaction) = transactions::find(ctx, &case) {
         transactions::draw(ctx, &case, &transaction)
     } else {
         retries::draw(ctx, &case)

@@ -1,15 +1,15 @@
 //! Any other case: what each of its operations did with the topic-partition, or was told about it.
 
+use super::case::Case;
 use super::sketch::{Drawn, Sketch, is_of_broker, row_of};
-use super::{Case, conclusion, groups};
-use crate::causes::case::lookup_of;
+use super::{conclusion, groups};
+
 use crate::causes::chain;
 use crate::cold::Gather;
-use crate::details;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::names;
-use crate::observations::{HIGH_WATERMARK, LAST_STABLE, is_client};
+use crate::observations::{HIGH_WATERMARK, LAST_STABLE, Op, is_client};
 use crate::words;
 use perjury_history::{F, Kind};
 use std::collections::BTreeSet;
@@ -22,15 +22,13 @@ const OF_REQUESTS: [&str; 2] =
 
 pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
     let mut rows: BTreeSet<usize> = case.rows().take(ROWS_MAX).gather();
-    let mut last =
-        lookup_of(ctx, case.example).map(|lookup| lookup.row).or(case.rows().next_back())?;
+    let mut last = case.stated.lookup().map(|lookup| lookup.row).or(case.rows().next_back())?;
     if case.anomaly == names::MISPLACED_COMMIT {
-        let commits = |row: &usize| ctx.observed().accepted.iter().any(|claim| claim.row == *row);
-        last = case.rows().rfind(commits).unwrap_or(last);
+        last = case.stated.breach?;
     }
     if case.anomaly == names::LOST_WRITE {
         // One consumer that missed the record says it all.
-        let writer = case.rows().next()?;
+        let writer = case.stated.send?;
         rows = BTreeSet::from([writer]);
         last = conclusion::passing(ctx, case).map_or(writer, |(row, _)| row);
     } else {
@@ -62,9 +60,9 @@ pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sket
     tell(&mut sketch, case, last);
     if sketch.added() == before {
         let (log, label) =
-            (sketch.part(case.key), chain::of_row(ctx, case.example, last, None).label);
+            (sketch.part(case.key), chain::of_row(ctx, case.stated, last, None).label);
         let client = is_client(ctx.history, last).then(|| sketch.actor(last));
-        let is_answer = lookup_of(ctx, case.example).is_some();
+        let is_answer = ctx.history.op(last) == Op::OffsetsForTimes;
         let event = sketch.add(sketch.at(last), client.unwrap_or(log), label);
         event.from = client.filter(|_| is_answer).and(Some(log));
     }
@@ -77,7 +75,7 @@ fn tell(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) {
     // Of an assignment or a commit it does not matter what else the operation read.
     let is_given = |row| sketch.ctx.observed().ownership.assignments().iter().any(|a| a.row == row);
     let is_of_owners = matches!(case.anomaly, names::DOUBLE_OWNERSHIP | names::ZOMBIE_COMMIT);
-    if is_of_owners && case.rows().next() == Some(row) && is_given(row) {
+    if is_of_owners && case.stated.promise == Some(row) && is_given(row) {
         return;
     }
     if groups::offsets(sketch, case, row).is_none() {
@@ -86,7 +84,7 @@ fn tell(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) {
     }
     answer_about_ends(sketch, case, row);
     deletion(sketch, case, row);
-    if let Some(label) = chain::of_share_group(sketch.ctx, case.example, row) {
+    if let Some(label) = chain::of_share_group(sketch.ctx, case.stated, row) {
         let (log, member) = (sketch.part(case.key), sketch.actor(row));
         sketch.add(sketch.at(row), member, label).coming_from(log);
     }
@@ -95,22 +93,22 @@ fn tell(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) {
 /// A record's slot, with its offset.
 type Placed = (Slot, Option<i64>);
 
-/// These records in words: the example's, or the one at its offset, or else all.
+/// These records in words: the case's, or the one at its offset, or else all.
 fn named(
     ctx: &Context<'_>,
     case: &Case<'_>,
     records: &[Placed],
 ) -> Option<(String, Option<String>)> {
     let table = ctx.index.key(ctx.key_named(case.key)?);
-    let own = case.record(ctx).map(|(_, slot)| slot);
+    let own = case.record().map(|(_, slot)| slot);
     let mut chosen: Vec<Placed> = records.iter().copied().filter(|r| Some(r.0) == own).collect();
     if chosen.is_empty() {
         let is_there =
-            |r: &&Placed| records.len() == 1 || (r.1.is_some() && r.1 == case.example.offset);
+            |r: &&Placed| records.len() == 1 || (r.1.is_some() && r.1 == case.stated.offset);
         chosen.extend(records.iter().find(is_there));
     }
     let (what, records) = match chosen.first() {
-        Some((slot, _)) if Some(*slot) == own && details::is_tombstone(case.example) => {
+        Some((slot, _)) if Some(*slot) == own && case.stated.is_tombstone() => {
             ("a tombstone".to_owned(), chosen.as_slice())
         }
         Some((slot, _)) => (format!("value {}", ctx.quoted(table, *slot)), chosen.as_slice()),

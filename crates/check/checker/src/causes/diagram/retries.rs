@@ -1,6 +1,6 @@
 //! Retries: the producer, its first attempt, the answer that it did not get, and the second copy.
 
-use super::Case;
+use super::case::Case;
 use super::conclusion::{copies, copies_excerpt};
 use super::sketch::{Drawn, Sketch, is_of_broker};
 use crate::facts::Context;
@@ -13,7 +13,7 @@ use crate::rules::observe::Observations;
 pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
     let is_retry =
         case.anomaly == names::DUPLICATE && case.cause != Some(cause::OLD_PRODUCER_ACCEPTED);
-    let (key, slot) = case.record(ctx).filter(|_| is_retry && !case.chain.is_empty())?;
+    let (key, slot) = case.record().filter(|_| is_retry && !case.chain.is_empty())?;
     let ([first, second], table) = (copies(case)?, ctx.index.key(key));
     let (sent, value) = (table.sent_at(slot)?, ctx.quoted(table, slot));
     let seen = Observations::collect(ctx, [(key, first), (key, second)]);

@@ -1,6 +1,6 @@
 //! Transactions: the producer, its coordinator, a lane for each topic-partition with its marker, and who received what.
 
-use super::Case;
+use super::case::Case;
 use super::conclusion::passing;
 use super::operations::answer_about_ends;
 use super::sketch::{Drawn, Moment, Sketch, cell};
@@ -12,7 +12,6 @@ use crate::names;
 use crate::names::cause;
 use crate::observations::says_transaction_ended;
 use crate::observations::writes_count;
-use crate::report::Example;
 use crate::words;
 use perjury_history::{KeyId, Kind};
 use std::collections::BTreeMap;
@@ -40,14 +39,14 @@ pub(super) struct Transaction {
 }
 
 /// The transaction of a case of this family.
-pub(super) fn find(ctx: &Context<'_>, anomaly: &str, example: &Example) -> Option<Transaction> {
-    let key = example.key.as_deref()?;
+pub(super) fn find(ctx: &Context<'_>, case: &Case<'_>) -> Option<Transaction> {
+    let &Case { anomaly, stated, key, .. } = case;
     let row = match anomaly {
-        names::TORN_TRANSACTION | names::G1A => usize::try_from(*example.ops.first()?).ok()?,
-        names::EARLY_READ | names::ZOMBIE_WRITE => usize::try_from(*example.ops.get(1)?).ok()?,
+        names::TORN_TRANSACTION | names::G1A => stated.send?,
+        names::EARLY_READ | names::ZOMBIE_WRITE => stated.breach?,
         names::HANGING_TRANSACTION => {
             let table = ctx.index.key(ctx.key_named(key)?);
-            table.writer(table.slot_at_offset(example.offset?)?)?
+            table.writer(table.slot_at_offset(stated.offset?)?)?
         }
         _ => return None,
     };
@@ -146,9 +145,9 @@ impl Drawing<'_, '_, '_> {
         self.sketch.add(self.sketch.at(row), consumer, label).coming_from(log).mark = mark;
     }
 
-    /// The read of the example's record, which should not have been possible.
+    /// The read of the case's record, which should not have been possible.
     fn wrong_read(&mut self, row: usize, why: &str, fate: &str) -> Option<()> {
-        let (key, offset) = (self.case.key, self.case.example.offset?);
+        let (key, offset) = (self.case.key, self.case.stated.offset?);
         self.read(key, row, format!("receives offset {offset}{why}"), Mark::Damage);
         self.sketch.excerpt(key, [cell(offset, offset, fate, Mark::Damage)]);
         Some(())
@@ -156,7 +155,7 @@ impl Drawing<'_, '_, '_> {
 
     fn torn(&mut self, parts: &[Part]) -> Option<()> {
         let (ctx, case) = (self.sketch.ctx, self.case);
-        let (lost, passed) = (case.example.offset?, passing(ctx, case));
+        let (lost, passed) = (case.stated.offset?, passing(ctx, case));
         let aborted = match case.cause {
             Some(cause::MARKERS_DIFFER) => Some("abort marker"),
             Some(cause::LATE_END_OF_TRANSACTION) => Some("abort marker, from a late request"),
@@ -197,7 +196,7 @@ impl Drawing<'_, '_, '_> {
     }
 
     fn aborted_read(&mut self) -> Option<()> {
-        let (key, read) = (self.case.key, self.case.rows().next_back()?);
+        let (key, read) = (self.case.key, self.case.stated.breach?);
         match self.case.cause {
             Some(cause::ABORTED_RECORDS_SERVED) if self.ended <= self.sketch.at(read) => {
                 self.marker(key, read, "abort marker", Mark::Plain);
@@ -211,24 +210,24 @@ impl Drawing<'_, '_, '_> {
     }
 
     fn early_read(&mut self) -> Option<()> {
-        let read = self.case.rows().next()?;
+        let read = self.case.stated.promise?;
         self.wrong_read(read, " while the transaction is still open", "received too early")
     }
 
     fn zombie(&mut self) -> Option<()> {
         self.sketch.newest()?.damage().label.insert_str(0, "is not fenced: ");
-        let taken = self.case.rows().next()?;
+        let taken = self.case.stated.promise?;
         let (successor, at) = (self.sketch.client("producer", taken), self.sketch.at(taken));
         self.sketch
             .add(at, successor, "takes over the transactional id")
             .going_to(self.coordinator);
-        let read = self.case.rows().nth(2)?;
+        let read = self.case.rows().find(|row| ![taken, self.row].contains(row))?;
         self.wrong_read(read, ", a record of the replaced producer", "from the replaced producer")
     }
 
     fn hanging(&mut self) -> Option<()> {
-        let (key, stable) = (self.case.key, self.case.example.offset?);
-        let (first, last) = (self.case.rows().next()?, self.case.rows().next_back()?);
+        let (key, stable) = (self.case.key, self.case.stated.offset?);
+        let (first, last) = (self.case.stated.promise?, self.case.stated.breach?);
         if self.case.cause == Some(cause::MARKER_MISSING) {
             self.marker(key, last, "gets no marker", Mark::Damage);
             self.sketch.newest()?.lost = true;

@@ -11,23 +11,22 @@ use crate::cold::Order;
 use crate::facts::Context;
 use crate::finding::diagram::Mark;
 use crate::finding::{Finding, Link, Step};
-use crate::observations::FaultPhrases;
 use crate::observations::{Op, says_transaction_ended};
-use crate::report::Example;
-use crate::{details, words};
+use crate::rules::description::Description;
+use crate::words;
 use perjury_history::Kind;
 use perjury_history::trace::{About, Body, Case, Logged, Trace};
 
-/// Does nothing unless the history has a trace of this very case.
-pub(super) fn retell(ctx: &Context<'_>, finding: &mut Finding, example: &mut Example) {
+/// Returns whether the history has a trace of this very case. Otherwise it does nothing.
+pub(super) fn retell(ctx: &Context<'_>, finding: &mut Finding, shown: &Description) -> bool {
     let case = Case {
         finding: finding.signature.clone(),
-        key: example.key.clone(),
-        offset: example.offset,
-        value: example.value.clone(),
+        key: shown.partition.clone(),
+        offset: shown.offset,
+        value: shown.value.clone(),
     };
     let Some(trace) = ctx.around.witnessed.traces.iter().find(|one| one.case == case) else {
-        return;
+        return false;
     };
     let (dumps, excerpts): (Vec<_>, Vec<_>) = batches::by_replica(trace).into_iter().unzip();
     (finding.segments, finding.captured) = (dumps, !trace.requests.is_empty());
@@ -35,10 +34,10 @@ pub(super) fn retell(ctx: &Context<'_>, finding: &mut Finding, example: &mut Exa
     if excerpts.len() > 1 {
         logs = excerpts;
     }
-    forget_bystander(ctx, finding, example);
+
     if finding.captured || !trace.logged.is_empty() {
-        if let Some(((key, offset), read)) = details::older_value(example)
-            .zip(finding.chain.iter_mut().rfind(|link| link.step == Step::Read))
+        if let Some(((key, offset), read)) =
+            shown.older_value().zip(finding.chain.iter_mut().rfind(|link| link.step == Step::Read))
             && let Some(row) = read.op.and_then(|op| usize::try_from(op).ok())
         {
             // All else that the poll returned is beside the point.
@@ -59,20 +58,7 @@ pub(super) fn retell(ctx: &Context<'_>, finding: &mut Finding, example: &mut Exa
     if let Some(diagram) = &mut finding.diagram {
         diagram.logs = logs;
     }
-}
-
-/// A sentence names the fault that was nearest in time. Beside a proof, that only misleads if it hit some requests.
-fn forget_bystander(ctx: &Context<'_>, finding: &Finding, example: &mut Example) {
-    let fault = example
-        .fault
-        .and_then(|id| ctx.model.faults.with_id(id))
-        .filter(|one| one.is_of_frames() && finding.cause.is_some());
-    let aside = fault.and_then(|fault| {
-        let at = example.sentence.find(&fault.phrase())?;
-        let from = example.sentence[..at].rfind(" (")?;
-        Some(from..=from + example.sentence[from..].find(')')?).filter(|aside| aside.contains(&at))
-    });
-    aside.into_iter().for_each(|aside| example.sentence.replace_range(aside, ""));
+    true
 }
 
 fn steps(ctx: &Context<'_>, finding: &Finding, trace: &Trace) -> Vec<Told> {

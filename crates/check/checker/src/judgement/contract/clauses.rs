@@ -8,7 +8,7 @@ use crate::report::Judgement::{self, Allowed, Unspecified, Violation};
 use perjury_history::{Acks, IsolationLevel};
 
 fn ruling(judgement: Judgement, rule: impl Into<String>) -> Ruling {
-    Ruling { judgement, rule: rule.into(), need: None }
+    Ruling { judgement, rule: rule.into(), need: None, lookalike: None }
 }
 
 pub(super) fn rule(p: &Promises, clause: Clause) -> Ruling {

@@ -36,5 +36,5 @@ pub(super) fn rule(judge: &Judge<'_>, entry: &Entry) -> Ruling {
     } else {
         (Judgement::Violation, "Jepsen's tests.kafka does not allow it.")
     };
-    Ruling { judgement, rule: rule.into(), need: None }
+    Ruling { judgement, rule: rule.into(), need: None, lookalike: None }
 }

@@ -1,12 +1,11 @@
 //! What a case takes for granted of its log. A new version of the log links the case to a finding only if it changed that.
 
-use super::about::About;
-use super::cases::Case;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::reach::{Basis, Damage, Subject, only_record_at};
 use crate::facts::risks::Rows;
-use crate::facts::walk::Jump;
+use crate::rules::about::{About, Sighting};
+use crate::rules::cases::Case;
 use perjury_history::KeyId;
 use perjury_model::Period;
 
@@ -31,8 +30,8 @@ pub(super) fn survivor(ctx: &Context<'_>, id: KeyId, place: u32) -> Option<Slot>
 }
 
 /// Whether the last version of the log has the records on both sides of a jump.
-pub(super) fn is_of_last_version(ctx: &Context<'_>, jump: &Jump) -> bool {
-    [jump.from, jump.to].into_iter().all(|(slot, offset)| has_survived(ctx, jump.key, slot, offset))
+pub(super) fn is_of_last_version(ctx: &Context<'_>, id: KeyId, records: [Sighting; 2]) -> bool {
+    records.into_iter().all(|(slot, offset)| has_survived(ctx, id, slot, offset))
 }
 
 /// The highest offset that a case rests on, and the record there if the case is about only one.
@@ -42,19 +41,19 @@ struct Place {
     offset: Option<i64>,
 }
 
-fn place(ctx: &Context<'_>, id: KeyId, about: About<'_>, offset: Option<i64>) -> Option<Place> {
+fn place(ctx: &Context<'_>, id: KeyId, about: About, offset: Option<i64>) -> Option<Place> {
     let key = ctx.index.key(id);
     let at =
         |offset: Option<i64>| Place { slot: offset.and_then(|at| only_record_at(key, at)), offset };
     Some(match about {
         About::Record(slot) | About::Torn(slot) => Place { slot: Some(slot), offset },
-        About::Skipped(jump) => {
-            let first = ctx.between(jump).next()?;
+        About::Skipped { places: [first, end], .. } => {
+            let first = (first..end).next()?;
             let slot = survivor(ctx, id, first).unwrap_or(key.picked_at(first));
             Place { slot: Some(slot), offset: Some(key.offset_at(first)) }
         }
-        About::Reversed(jump) if is_of_last_version(ctx, jump) => return None,
-        About::Reversed(jump) => Place { slot: None, offset: jump.from.1.max(jump.to.1) },
+        About::Reversed(both) if is_of_last_version(ctx, id, both) => return None,
+        About::Reversed([from, to]) => Place { slot: None, offset: from.1.max(to.1) },
         About::Either(both) => {
             let is_touched =
                 |one: &Place| one.slot.is_none_or(|slot| !has_survived(ctx, id, slot, one.offset));

@@ -1,0 +1,28 @@
+//! The case that is drawn.
+
+use crate::facts::index::Slot;
+use crate::finding::Link;
+use crate::rules::description::Description;
+use perjury_history::KeyId;
+
+pub(super) struct Case<'a> {
+    pub(super) anomaly: &'a str,
+    pub(super) cause: Option<&'a str>,
+    /// What its rule states about it.
+    pub(super) stated: &'a Description,
+    /// Its topic-partition.
+    pub(super) key: &'a str,
+    /// The proof of the cause, if it is about this case.
+    pub(super) chain: &'a [Link],
+}
+
+impl Case<'_> {
+    /// The rows that show it, in the order in which they are told.
+    pub(super) fn rows(&self) -> impl DoubleEndedIterator<Item = usize> {
+        self.stated.operations.iter().copied()
+    }
+
+    pub(super) fn record(&self) -> Option<(KeyId, Slot)> {
+        self.stated.record.map(|record| (record.key, record.slot))
+    }
+}

@@ -1,0 +1,31 @@
+//! The records at and after an offset.
+
+use crate::cold::Order;
+use crate::facts::Context;
+use crate::facts::index::Slot;
+use perjury_history::{KeyId, Scalar};
+
+/// The values at an offset, the wanted one first.
+pub(super) fn slots(
+    ctx: &Context<'_>,
+    key: KeyId,
+    offset: i64,
+    wanted: Option<&Scalar>,
+) -> Vec<Slot> {
+    let table = ctx.index.key(key);
+    let place = table.index_from(offset);
+    if place as usize >= table.len() || table.offset_at(place) != offset {
+        return Vec::new();
+    }
+    let mut slots = table.values_at(place);
+    slots.order_by_key(|slot| wanted != Some(&ctx.value(table, *slot)));
+    slots
+}
+
+/// The first record after this offset that anybody received: the row of that read, and the record's offset.
+pub(super) fn read_after(ctx: &Context<'_>, key: KeyId, offset: i64) -> Option<(usize, i64)> {
+    let table = ctx.index.key(key);
+    let places = table.index_from(offset.saturating_add(1))..u32::try_from(table.len()).ok()?;
+    let read = |place| Some((table.first_read(table.picked_at(place))?, table.offset_at(place)));
+    places.into_iter().find_map(read)
+}
