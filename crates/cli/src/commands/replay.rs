@@ -193,12 +193,16 @@ impl Replay {
 
 /// The first line of the output.
 fn heading(sought: &Sought, report: &Report) -> String {
-    let (word, doubt) = match sought.among(report) {
-        Some(_) => ("SEEN AGAIN", ""),
-        None if report.verdict == Verdict::Unknown => {
-            ("NOT SEEN AGAIN", ", but this run is inconclusive")
+    let (word, doubt) = match (sought.among(report), sought.unkept_in(report)) {
+        (Some(_), _) => ("SEEN AGAIN", String::new()),
+        _ if report.verdict == Verdict::Unknown => {
+            ("NOT SEEN AGAIN", ", but this run is inconclusive".to_owned())
         }
-        None => ("NOT SEEN AGAIN", ""),
+        (None, Some(promise)) => {
+            let result = report.promises[promise].word();
+            ("NOT SEEN AGAIN", format!(", but {} was {result}", promise.name()))
+        }
+        (None, None) => ("NOT SEEN AGAIN", String::new()),
     };
     format!("{word} · {}{doubt}", style::printable(&sought.signature))
 }

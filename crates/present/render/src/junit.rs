@@ -93,6 +93,7 @@ fn suite(out: &mut Writer, report: &Report, origin: &Origin) -> io::Result<()> {
 fn properties(out: &mut Writer, report: &Report, origin: &Origin) -> io::Result<()> {
     let mut all = vec![
         ("verdict".to_owned(), report.verdict.to_string()),
+        ("verdict_in_words".to_owned(), report.verdict_in_words().to_owned()),
         ("contract".to_owned(), report.contract.name.clone()),
         ("operations".to_owned(), report.operations.to_string()),
     ];

@@ -16,7 +16,7 @@ use crate::search::{Ended, Execution, Search};
 use perjury_checker::{Judgement, Report};
 use perjury_report::finding::Finding;
 use perjury_report::words;
-use perjury_run::{RunPlan, Span};
+use perjury_run::{Promise, RunPlan, Span};
 use perjury_store::{Provenance, Purpose, RunDir};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -49,6 +49,9 @@ pub struct Sought {
     /// Its signature.
     pub signature: String,
     judgement: Judgement,
+    /// The promises that its leading anomaly broke.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    promises: Vec<Promise>,
 }
 
 impl Sought {
@@ -63,7 +66,12 @@ impl Sought {
             .or_else(|| all().find(|one| name.is_some_and(|name| one.is_about(name))));
         match (found, name) {
             (Some(one), _) => {
-                Ok(Sought { signature: one.signature.clone(), judgement: one.judgement })
+                let broken = report.promises.iter().filter(|(_, result)| {
+                    let mut own = result.breaches().iter().filter(|it| it.finding == one.signature);
+                    own.any(|breach| breach.anomaly == one.anomaly)
+                });
+                let promises = broken.map(|(promise, _)| promise).collect();
+                Ok(Sought { signature: one.signature.clone(), judgement: one.judgement, promises })
             }
             (None, Some(name)) if !report.findings.is_empty() => Err(format!(
                 "the run has no finding {name:?}; it has {}",
@@ -71,6 +79,12 @@ impl Sought {
             )),
             (None, _) => Err("the run has no finding".to_owned()),
         }
+    }
+
+    /// The first promise that it broke and that this report does not say was kept. Its absence from the report then means little.
+    #[must_use]
+    pub fn unkept_in(&self, report: &Report) -> Option<Promise> {
+        self.promises.iter().copied().find(|promise| !report.promises[*promise].is_kept())
     }
 
     /// It, if this report has it.
