@@ -3,16 +3,14 @@
 use crate::catalogue::published::System;
 use crate::causes;
 use crate::conclusion::{self, Figures, Stages};
-use crate::facts::Context;
+use crate::context::Context;
 use crate::guesses::{self, Guess};
 use crate::judgement::Outcome;
 use crate::judgement::judge::{self};
 use crate::judgement::judged::Judged;
 use crate::ledger::DamagedRecord;
 use crate::listed::Checked;
-use crate::observations::{self};
 use crate::options::Options;
-use crate::par::{self, attempt};
 use crate::report::{ContractReport, Report};
 use crate::rules::Rule;
 use crate::rules::{RULES, cycles};
@@ -20,6 +18,8 @@ use crate::subject::Subject;
 use perjury_history::printed::FileAccount;
 use perjury_history::{Claims, History};
 use perjury_linear::{Budget, Limits};
+use perjury_model::par::{self, attempt};
+use perjury_model::rows;
 
 /// Checks a history.
 ///
@@ -136,7 +136,7 @@ fn of_effects(history: &History, options: &Options) -> Option<Report> {
         perjury_sequences::check(
             history,
             &options.rules,
-            System { kafka: observations::kafka_version(&history.header), client: None },
+            System { kafka: rows::kafka_version(&history.header), client: None },
         )
     };
     let report = perjury_app_checker::check(history, &options.rules, max)

@@ -1,10 +1,9 @@
 //! The last stage of a check: the figures, the examples, the verdict and its sentences.
 
 use crate::causes::Causes;
+use crate::context::Context;
 use crate::examples;
-use crate::facts::outages::Outages;
-use crate::facts::walk::Lag;
-use crate::facts::{Context, availability, counts};
+use crate::figures::{availability, counts};
 use crate::finding::Finding;
 use crate::judgement::Outcome;
 use crate::judgement::answer::{self, Allowances};
@@ -22,6 +21,8 @@ use crate::{causes, general, names};
 use perjury_history::Claim;
 use perjury_history::printed::FileAccount;
 use perjury_linear::Budget;
+use perjury_model::consumers::walk::Lag;
+use perjury_model::producers::outages::Outages;
 use perjury_report::transaction_version;
 use std::collections::BTreeMap;
 
@@ -137,7 +138,7 @@ fn judge_other(
     report: &mut Report,
     coverage: &mut CoverageCheck,
 ) {
-    let Subject { history, options, .. } = subject;
+    let Subject { raw: history, options, .. } = subject;
     let open = match fit.model {
         _ if !fit.is_judged => {
             report.contract.name = names::NO_CONTRACT.into();
@@ -174,7 +175,7 @@ fn blank(
     coverage: &CoverageCheck,
     asked: &Options,
 ) -> Report {
-    let Subject { history, around, promises, options } = subject;
+    let Subject { history, around, promises, options, .. } = subject;
     let mut report = Report {
         contract: ContractReport {
             name: options.contract.as_str().into(),
@@ -183,7 +184,7 @@ fn blank(
             options: asked.words(),
             ..ContractReport::default()
         },
-        files: FileAccount::all(&history.header),
+        files: FileAccount::all(&subject.raw.header),
         counts,
         availability: availability::measure(history, around, &Outages::default()),
         ..Report::blank(model.as_str(), history.operations(), history.len() as u64)
@@ -227,7 +228,7 @@ fn finish(
         }
     }
     report.goals =
-        coverage.guarded("goals", || goals::measure(history, &report)).unwrap_or_default();
+        coverage.guarded("goals", || goals::measure(subject.raw, &report)).unwrap_or_default();
     conclude(report, coverage, writer)
 }
 

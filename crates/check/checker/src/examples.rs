@@ -1,13 +1,14 @@
 //! Writes the examples of a report. This comes last, and only for the cases that are listed.
 
 use crate::causes;
-use crate::facts::Context;
-use crate::facts::availability::ms;
+use crate::context::Context;
 use crate::judgement::judged::{Judged, Listed};
-use crate::observations::{FIGURES, FaultPhrases};
 use crate::report::{Anomaly, Example, Judgement, Owner};
 use crate::rules::description::{Description, Lookup, NearFault, Particulars, SENT_TO};
+use crate::sentences::faults::FaultPhrases;
 use crate::words;
+use perjury_model::recovery::elections::ms;
+use perjury_model::rows::FIGURES;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 

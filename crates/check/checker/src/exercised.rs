@@ -1,17 +1,21 @@
 //! Which rules a history could have broken.
 
-use crate::observations::Observed;
 use crate::report::Report;
 use crate::rules::{Contents, RULES};
 use perjury_history::History;
+use perjury_model::consumers::observed::Observed;
+use perjury_model::rows;
 
 /// The analyses of a report that its history could have failed.
 pub fn exercised<'r>(report: &'r Report, history: &History) -> Vec<&'r str> {
-    let (recording, around) = crate::observations::read(history, &crate::Options::default());
-    let observed = Observed::read(&recording, &around.model, |_| None);
+    let options = crate::Options::default().of_model();
+    let (recording, around) = rows::read(history, &options);
+    let observed = Observed::read(&recording, &around.cluster, |_| None);
     let contents = Contents {
         history: &recording,
         observed: &observed,
+        ends: &rows::ends(&recording),
+        deletions: &rows::deletions(&recording),
         config: &report.contract.config,
         around: &around,
     };

@@ -2,12 +2,12 @@
 
 use crate::catalogue;
 use crate::judgement::Judge;
-use crate::observations::{FaultTimeline, Op, Recorder, Recording, has_failed};
 use crate::options::{Model, Options};
 use crate::report::{ReasonDetail, Report};
 use crate::words;
 use perjury_history::{Claims, F, History, Kind, wellformed};
 use perjury_linear::Budget;
+use perjury_model::rows::{FaultTimeline, Op, Recorder, Recording, has_failed};
 use perjury_objects::elle::{self, Workload};
 use perjury_objects::linearizable::{self, ModelName};
 use perjury_objects::{Asked, Object, function, how_to_name, models_that_know, unknown_value};
@@ -33,7 +33,11 @@ pub(crate) fn model_of(history: &History, options: &Options) -> Model {
 }
 
 /// The function of a client that a model does not know; that of a micro-operation where it is the transactions' own.
-fn unknown_function<'h>(model: Model, history: &'h Recording<'_>, row: usize) -> Option<&'h str> {
+fn unknown_function<'h>(
+    model: Model,
+    history: &'h History,
+    (row, op): (usize, Op),
+) -> Option<&'h str> {
     let name = function(history, row);
     let known = match model {
         Model::Transactions(workload @ (Workload::ListAppend | Workload::RwRegister)) => {
@@ -46,7 +50,7 @@ fn unknown_function<'h>(model: Model, history: &'h Recording<'_>, row: usize) ->
         Model::Kafka if history.mops_len() == 0 && *history.f(row) == F::Txn => {
             return elle::unknown_function(history, row, None);
         }
-        Model::Kafka | Model::Linearizable(ModelName::Log) => history.op(row).is_followed(),
+        Model::Kafka | Model::Linearizable(ModelName::Log) => op.is_followed(),
         object => models_that_know(name).any(|model| model == object.as_str()),
     };
     (!known).then(|| history.f(row).as_str())
@@ -54,12 +58,16 @@ fn unknown_function<'h>(model: Model, history: &'h Recording<'_>, row: usize) ->
 
 /// Functions that the model does not know and that may have had an effect, with the first event of the first: whatever they did,
 /// the model cannot explain the answers of others. Perjury's recorders know their model.
-pub(crate) fn unknown_functions(history: &Recording<'_>, model: Model) -> Option<ReasonDetail> {
+pub(crate) fn unknown_functions(
+    raw: &History,
+    history: &Recording<'_>,
+    model: Model,
+) -> Option<ReasonDetail> {
     if history.recorder == Recorder::Perjury {
         return None;
     }
     if model != Model::Kafka
-        && let Some(reason) = unknown_value(history)
+        && let Some(reason) = unknown_value(raw)
     {
         return Some(reason);
     }
@@ -70,18 +78,18 @@ pub(crate) fn unknown_functions(history: &Recording<'_>, model: Model) -> Option
     let mut rows =
         history.client_ops(|op| !(goes_by_name && op.is_followed()), |_| true).peekable();
     rows.peek()?;
-    let is_remark = wellformed::remarks(history);
+    let is_remark = wellformed::remarks(raw);
     for i in rows.filter(|i| !is_remark(*i)) {
         let ended = history.pair(i).filter(|_| history.kind(i) == Kind::Invoke).unwrap_or(i);
         if history.kind(ended) == Kind::Fail {
             continue;
         }
-        let unknown = unknown_function(model, history, i);
+        let unknown = unknown_function(model, raw, (i, history.op(i)));
         let Some(name) = unknown.filter(|name| !names.contains(name)) else { continue };
         first.get_or_insert(i);
         names.push(name);
     }
-    let (is_txn, first) = (*history.f(first?) == F::Txn, first?);
+    let (is_txn, first) = (history.op(first?) == Op::Txn, first?);
     // What fits no model counts as Kafka's.
     let fits_none = model == Model::Kafka && history.mops_len() == 0;
     if fits_none && names.iter().all(|name| name.trim_start_matches(':') == "read") {
@@ -122,7 +130,7 @@ pub(crate) fn unfollowed(history: &Recording<'_>, around: &FaultTimeline) -> Opt
     let message = format!(
         "`{}` (event {}) may have removed records, topics or offsets, and Perjury cannot tell which. Record it as a client's \
          `delete-records` with {{key: offset}}, or as `delete-topics` or `delete-groups` with a list of names.",
-        history.f(row).as_str(),
+        history.spelling(row),
         history.index(row)
     );
     Some(ReasonDetail { code: "unknown-function".into(), message })

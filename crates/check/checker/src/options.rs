@@ -1,41 +1,13 @@
 //! The options of a check.
 
 use crate::catalogue::Rules;
+use crate::catalogue::log::IMPOSSIBLE_ANSWER;
 use perjury_history::{Claim, Configuration, SubVia, UnknownClaim};
 use perjury_objects::elle::{Workload, consistency_models};
 use perjury_objects::linearizable::ModelName;
 use std::collections::BTreeMap;
 
-/// Which promises a history is judged by.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub enum Contract {
-    /// What Apache Kafka documents for the configuration in the history's header.
-    #[default]
-    Kafka,
-    /// The anomalies that Jepsen's `tests.kafka` allows, so that verdicts are comparable.
-    Jepsen,
-}
-
-impl Contract {
-    /// The name used in reports and on the command line.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Contract::Kafka => "kafka",
-            Contract::Jepsen => "jepsen",
-        }
-    }
-}
-
-impl std::str::FromStr for Contract {
-    type Err = String;
-    fn from_str(s: &str) -> Result<Self, Self::Err> {
-        match s {
-            "kafka" => Ok(Contract::Kafka),
-            "jepsen" => Ok(Contract::Jepsen),
-            other => Err(format!("the contract must be kafka or jepsen, not {other:?}")),
-        }
-    }
-}
+pub use perjury_model::options::{Budgets, Contract};
 
 /// What a history is checked against.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,36 +54,15 @@ impl std::str::FromStr for Model {
     }
 }
 
-/// Availability budgets, in milliseconds. Exceeding a declared budget is a violation. Without one, a default threshold only
-/// decides what is listed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Budgets {
-    /// The longest time without an ok send. Default for listing: 30,000.
-    pub gap_ms: Option<u64>,
-    /// The longest election. Default for listing: 10,000.
-    pub election_ms: Option<u64>,
-    /// The longest time from the last heal to the first ok send after it. Default for listing: 30,000.
-    pub recovery_ms: Option<u64>,
-    /// The longest time for which an operation may stay open. Default for listing: 60,000.
-    pub stuck_ms: Option<u64>,
-    /// The longest time that a polling consumer may receive nothing from a topic-partition that has records for it. Default
-    /// for listing: 60,000.
-    pub delivery_ms: Option<u64>,
-    /// The longest time for which a transaction may stay open, `transaction.timeout.ms`. Default for listing: 60,000.
-    pub transaction_ms: Option<u64>,
-}
-
-impl Budgets {
-    /// Those that a caller may declare, by their names.
-    fn named(&mut self) -> [(&'static str, &mut Option<u64>); 5] {
-        [
-            ("gap_ms", &mut self.gap_ms),
-            ("election_ms", &mut self.election_ms),
-            ("recovery_ms", &mut self.recovery_ms),
-            ("stuck_ms", &mut self.stuck_ms),
-            ("delivery_ms", &mut self.delivery_ms),
-        ]
-    }
+/// The budgets that a caller may declare, by their names.
+fn named(budgets: &mut Budgets) -> [(&'static str, &mut Option<u64>); 5] {
+    [
+        ("gap_ms", &mut budgets.gap_ms),
+        ("election_ms", &mut budgets.election_ms),
+        ("recovery_ms", &mut budgets.recovery_ms),
+        ("stuck_ms", &mut budgets.stuck_ms),
+        ("delivery_ms", &mut budgets.delivery_ms),
+    ]
 }
 
 /// The options of a check. The defaults are right for a native history.
@@ -168,8 +119,8 @@ impl Options {
     /// A message, if there is no such budget or its time is not a number.
     pub fn with_budget(mut self, pair: &str) -> Result<Self, String> {
         let (name, ms) = pair.split_once('=').unwrap_or((pair, ""));
-        let names = self.budgets.named().map(|(name, _)| name).join(", ");
-        let found = self.budgets.named().into_iter().find(|(known, _)| *known == name);
+        let names = named(&mut self.budgets).map(|(name, _)| name).join(", ");
+        let found = named(&mut self.budgets).into_iter().find(|(known, _)| *known == name);
         let (_, budget) =
             found.ok_or_else(|| format!("there is no budget {name:?}; they are: {names}"))?;
         *budget = Some(ms.parse().map_err(|_| format!("{ms:?} is not a number of milliseconds"))?);
@@ -192,9 +143,34 @@ impl Options {
         self
     }
 
-    /// Whether consumers without a position are said to reset by duration (KIP-1106).
-    pub(crate) fn resets_by_duration(&self) -> bool {
-        self.config.get("auto.offset.reset").is_some_and(|reset| reset.starts_with("by_duration"))
+    /// Whether the topic-partitions that nothing accuses are to be searched for an execution.
+    pub(crate) fn asks_for_search(&self) -> bool {
+        self.contract == Contract::Kafka && self.rules.looks_for(IMPOSSIBLE_ANSWER.name)
+    }
+
+    /// The part that the model depends on.
+    pub(crate) fn of_model(&self) -> perjury_model::options::Options {
+        let Options {
+            contract,
+            threads,
+            search_bytes,
+            sub_via,
+            ww_deps,
+            budgets,
+            config,
+            assumed,
+            ..
+        } = self.clone();
+        perjury_model::options::Options {
+            contract,
+            threads,
+            search_bytes,
+            sub_via,
+            ww_deps,
+            budgets,
+            config,
+            assumed,
+        }
     }
 
     /// What a verdict depends on besides the contract, as options of `perjury check`.
@@ -217,7 +193,7 @@ impl Options {
         let mut budgets = self.budgets;
         let declared =
             |(name, ms): (&str, &mut Option<u64>)| Some(format!("--budget={name}={}", (*ms)?));
-        words.extend(budgets.named().into_iter().filter_map(declared));
+        words.extend(named(&mut budgets).into_iter().filter_map(declared));
         words.extend(self.ww_deps.then(|| "--ww-deps".to_owned()));
         let left_out = self.rules.left_out().join(",");
         words.extend((!left_out.is_empty()).then(|| format!("--ignore={left_out}")));

@@ -1,12 +1,12 @@
 //! Asks the specification about a whole history, whatever the rules find in it.
 
-use crate::facts::Context;
-use crate::facts::executions::budget;
-use crate::facts::promises::Promises;
-use crate::facts::trace::{Reading, traces};
-use crate::observations;
 use crate::options::Options;
 use perjury_history::History;
+use perjury_model::executions::search::budget;
+use perjury_model::executions::traces::Reading;
+use perjury_model::executions::translate::traces;
+use perjury_model::settings::promises::Promises;
+use perjury_model::{Model, rows};
 use perjury_spec::Decision;
 use std::collections::BTreeMap;
 
@@ -15,9 +15,10 @@ use std::collections::BTreeMap;
 /// [`check`](crate::check) reads a topic-partition so strictly only if it is accused. This holds the specification itself against real
 /// runs: it has to explain everything that a correct cluster does, even where what the history leaves open permits least.
 pub fn decisions(history: &History, options: &Options) -> BTreeMap<String, Decision> {
-    let (history, around) = observations::read(history, options);
-    let promises = Promises::new(&history, &around, options);
-    let ctx = Context::new(&history, &around, &promises, options);
+    let options = options.of_model();
+    let (history, around) = rows::read(history, &options);
+    let promises = Promises::new(&history, &around, &options);
+    let ctx = Model::new(&history, &around, &promises, &options);
     let all = traces(&ctx, Reading::Strict, ctx.index.keys().map(|(id, _)| id));
     all.iter()
         .map(|(id, trace)| (ctx.key(*id), perjury_spec::decide(trace, budget(trace))))

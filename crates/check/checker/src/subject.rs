@@ -1,28 +1,32 @@
 //! The first stage of a check: a history, what it is held to, and what can be said of it before any rule runs.
 
 use crate::catalogue::{self, Entry};
-use crate::cold::Order;
-use crate::facts::promises::Promises;
-use crate::facts::survey::Survey;
-use crate::facts::terms::Terms;
-use crate::facts::{Context, availability, counts};
+use crate::context::Context;
+use crate::figures::counts;
+use crate::figures::survey::Survey;
 use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::{Judge, values};
-use crate::observations::{self, FaultTimeline, Recording};
 use crate::options::{Budgets, Model, Options};
-use crate::par::{self, attempt};
 use crate::report::Counts;
 use crate::report::{ReasonDetail, RuleReport};
 use crate::rules::RULES;
 use crate::{general, names};
 use perjury_history::History;
+use perjury_model::cold::Order;
+use perjury_model::logs::terms::Terms;
+use perjury_model::par::{self, attempt};
+use perjury_model::rows::{self, FaultTimeline, Recording};
+use perjury_model::settings::promises::Promises;
 
 /// A history, and what it is held to.
 pub(crate) struct Subject<'h> {
+    /// The rows themselves, for the checkers of other systems.
+    pub(crate) raw: &'h History,
     pub(crate) history: Recording<'h>,
     pub(crate) around: FaultTimeline,
     pub(crate) promises: Promises,
     pub(crate) options: Options,
+    of_model: perjury_model::options::Options,
 }
 
 /// How a history fits its model.
@@ -41,8 +45,9 @@ impl Fit {
 }
 
 impl<'h> Subject<'h> {
-    pub(crate) fn read(history: &'h History, asked: &Options) -> Self {
-        let (history, around) = observations::read(history, asked);
+    pub(crate) fn read(raw: &'h History, asked: &Options) -> Self {
+        let of_model = asked.of_model();
+        let (history, around) = rows::read(raw, &of_model);
         // Removing operations creates anomalies, so a shrunk history is checked only for those of the whole.
         let is_shown = |name: &str| match around.watched.lost_topic {
             // The offsets of a topic and its successor cannot be compared.
@@ -50,12 +55,13 @@ impl<'h> Subject<'h> {
             None => history.may_show(name),
         };
         let options = Options { rules: asked.rules.among(is_shown), ..asked.clone() };
-        let promises = Promises::new(&history, &around, &options).strongest();
-        Subject { history, around, promises, options }
+        let promises = Promises::new(&history, &around, &of_model).strongest();
+        Subject { raw, history, around, promises, options, of_model }
     }
 
     pub(crate) fn facts(&self) -> Context<'_> {
-        Context::new(&self.history, &self.around, &self.promises, &self.options)
+        let Subject { history, around, promises, options, of_model, .. } = self;
+        Context::new(perjury_model::Model::new(history, around, promises, of_model), options)
     }
 
     pub(crate) fn contract(&self) -> Judge<'_> {
@@ -64,12 +70,12 @@ impl<'h> Subject<'h> {
 
     /// `doubt` says why nothing can be judged, if the caller knows that.
     pub(crate) fn fit(&self, doubt: Option<&ReasonDetail>) -> Fit {
-        let Subject { history, around, options, .. } = self;
-        let model = general::model_of(history, options);
+        let Subject { raw, history, around, options, .. } = self;
+        let model = general::model_of(raw, options);
         let unfollowed = general::unfollowed(history, around).filter(|_| model == Model::Kafka);
         // Sends and polls are checked regardless; nothing else can be checked if an unknown operation may have had an effect.
         let is_apart = model == Model::Kafka && history.mops_len() > 0 && unfollowed.is_none();
-        let unknown = unfollowed.or_else(|| general::unknown_functions(history, model));
+        let unknown = unfollowed.or_else(|| general::unknown_functions(raw, history, model));
         let is_judged = unknown.is_none() || (is_apart && !general::reconfigures(history, around));
         Fit { model, is_judged: is_judged && doubt.is_none(), unknown: doubt.cloned().or(unknown) }
     }
@@ -108,7 +114,6 @@ impl<'h> Subject<'h> {
 pub(crate) struct Overview {
     pub(crate) counts: Counts,
     pub(crate) coverage: CoverageCheck,
-    progress: availability::Progress,
 }
 
 impl Subject<'_> {
@@ -123,10 +128,9 @@ impl Subject<'_> {
             || fit.is_kafka().then(|| attempt(|| self.facts())),
             || self.overview(fit, asked),
         );
-        let Overview { counts, coverage, progress } = &mut overview;
+        let Overview { counts, coverage } = &mut overview;
         let ctx = facts.and_then(|facts| {
-            let mut ctx = coverage.noted("index", facts)?;
-            (ctx.progress, ctx.is_time_reversed) = (*progress, coverage.time_reversed);
+            let ctx = coverage.noted("index", facts)?;
             coverage.guarded("counts", || counts::values(&ctx, counts));
             values::are_comparable(&ctx, coverage).then_some(ctx)
         });
@@ -134,7 +138,7 @@ impl Subject<'_> {
     }
 
     fn overview(&self, fit: &Fit, asked: &Options) -> Overview {
-        let Subject { history, around, promises, options } = self;
+        let Subject { raw, history, around, promises, options, .. } = self;
         let surveyed = attempt(|| Survey::of(history, around));
         let (panic, survey) =
             (surveyed.as_ref().map(drop).map_err(Clone::clone), surveyed.unwrap_or_default());
@@ -163,10 +167,9 @@ impl Subject<'_> {
                 .push("Time goes backwards in this history, so no durations were measured.".into());
         }
         if fit.model != Model::Kafka && fit.is_judged {
-            coverage.notes.extend(general::numbers_as_text(history));
-            coverage.notes.extend(general::failed_unanswered(history));
+            coverage.notes.extend(general::numbers_as_text(raw));
+            coverage.notes.extend(general::failed_unanswered(raw));
         }
-        let progress = survey.progress_of_clients();
-        Overview { counts: survey.counts, coverage, progress }
+        Overview { counts: survey.counts, coverage }
     }
 }

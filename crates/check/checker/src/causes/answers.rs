@@ -6,16 +6,16 @@ use super::loss;
 use super::loss::Placed;
 use super::proof::{PossibleCause, Proof};
 use super::records::slots;
-use crate::cold::Gather;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::Step;
 use crate::names::cause;
-use crate::observations::Op;
 use crate::rules::description::{Lookup, Record};
 use crate::rules::observe::Observations;
 use crate::words::duration;
-use perjury_model::groups::Assignment;
-use perjury_model::log::LeaderEpoch;
+use perjury_model::brokers::replicas::LeaderEpoch;
+use perjury_model::cold::Gather;
+use perjury_model::consumers::ownership::Assignment;
+use perjury_model::rows::Op;
 use std::collections::BTreeSet;
 
 /// The leader of the topic-partition between two rows, if it was one node and no fault hit it.
@@ -25,14 +25,14 @@ fn leader<'c>(
     (from, to): (usize, usize),
 ) -> Option<&'c LeaderEpoch> {
     let (from, to) = (ctx.history.time(from)?, ctx.history.time(to)?);
-    let term = ctx.model.logs.of(name)?.leader_at(to)?;
-    (term.time <= from && !ctx.model.faults.disturbed(term.node, from, to)).then_some(term)
+    let term = ctx.cluster.logs.of(name)?.leader_at(to)?;
+    (term.time <= from && !ctx.cluster.faults.disturbed(term.node, from, to)).then_some(term)
 }
 
 /// Proves that an answer was about a part of the log that was lost before something else was seen there. The cause is that of the loss.
 pub(super) fn before_loss(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof> {
     let (name, offset) = (case.partition, case.offset?);
-    let (key, replicas) = (ctx.key_named(name)?, ctx.model.logs.of(name)?);
+    let (key, replicas) = (ctx.key_named(name)?, ctx.cluster.logs.of(name)?);
     let [asked, refuted] = case.pair()?;
     let next =
         replicas.first_without(offset, ctx.history.time(asked)?, ctx.history.time(refuted)?)?;
@@ -70,7 +70,8 @@ pub(super) fn of_largest(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
                     .filter(|at| *at < told && writers(*at).any(|sent| sends.contains(&sent))));
         }
     });
-    let (right, node) = (right?, ctx.model.logs.of(&name)?.leader_at(ctx.history.time(row)?)?.node);
+    let (right, node) =
+        (right?, ctx.cluster.logs.of(&name)?.leader_at(ctx.history.time(row)?)?.node);
     let why = format!(
         "The largest timestamp of {name} was at offset {right}. Broker {node} returned it with offset {told}, which is a later record of the same send."
     );
@@ -146,7 +147,7 @@ pub(super) fn possibly_withheld(
 ) -> Option<PossibleCause> {
     let sent = ctx.history.time(case.send?)?;
     let until = sent.saturating_add(case.duration?);
-    let replicas = ctx.model.logs.of(case.partition)?;
+    let replicas = ctx.cluster.logs.of(case.partition)?;
     (replicas.leader_at(sent)? == replicas.leader_at(until)?)
         .then(|| PossibleCause::new(cause::NEW_RECORDS_WITHHELD))
 }
@@ -156,7 +157,7 @@ pub(super) fn not_deleted(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option
     let (name, offset) = (case.partition.to_owned(), case.offset?);
     let deletion = case.promise?;
     let asked = ctx.invoked(deletion)?;
-    let (replicas, asked_at) = (ctx.model.logs.of(&name)?, ctx.history.time(asked)?);
+    let (replicas, asked_at) = (ctx.cluster.logs.of(&name)?, ctx.history.time(asked)?);
     // The leader's own log line is the proof, so a fault on that broker does not matter unless it led to an election.
     let ended_at = ctx.history.time(deletion)?;
     let node = replicas
@@ -164,7 +165,7 @@ pub(super) fn not_deleted(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option
         .filter(|term| replicas.leader_at(ended_at) == Some(term))?
         .node;
     let moved = replicas.start_moved_to(node, offset, asked_at)?;
-    let own = ctx.observed().deletions.iter().find(|d| d.ended == Some(deletion) && d.key == name);
+    let own = ctx.deletions.iter().find(|d| d.ended == Some(deletion) && d.key == name);
     let asked = match own.and_then(|deletion| deletion.below) {
         Some(below) => format!("the records of {name} below offset {below}"),
         None => format!("all records of {name}"),

@@ -1,13 +1,13 @@
 //! What a case takes for granted of its log. A new version of the log links the case to a finding only if it changed that.
 
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Basis, Damage, Subject, only_record_at};
-use crate::facts::risks::Rows;
+use crate::context::Context;
+use crate::reach::{Basis, Damage, Subject, only_record_at};
 use crate::rules::about::{About, Sighting};
 use crate::rules::cases::Case;
-use perjury_history::KeyId;
 use perjury_model::Period;
+use perjury_model::records::Slot;
+use perjury_model::settings::risks::Rows;
+use perjury_model::values::KeyId;
 
 /// Whether the final read returned this record at this offset.
 fn has_survived(ctx: &Context<'_>, id: KeyId, slot: Slot, offset: Option<i64>) -> bool {

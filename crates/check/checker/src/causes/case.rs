@@ -2,16 +2,16 @@
 
 use super::chain;
 
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::Link;
 use crate::judgement::judged::Judged;
-use crate::observations::LEADER_EPOCH;
+use crate::reach::{Damage, Reach};
 use crate::rules::description::{Description, Lookup, Particulars, Record};
 use crate::rules::{RULES, Rule};
-use perjury_history::{KeyId, Scalar};
-use perjury_model::log::PartitionLog;
-use perjury_model::stored::StoredRecord;
+use perjury_model::brokers::replicas::PartitionLog;
+use perjury_model::brokers::stored::StoredRecord;
+use perjury_model::rows::LEADER_EPOCH;
+use perjury_model::values::{KeyId, Scalar};
 use perjury_model::{Answer, Period};
 
 /// Whether the cases of an anomaly are about records. Cycles and impossible answers are about many operations at once.
@@ -134,7 +134,7 @@ impl<'e> CaseToExplain<'e> {
 
     /// The versions of its topic-partition's log.
     pub(super) fn log<'c>(&self, ctx: &'c Context<'_>) -> Option<&'c PartitionLog> {
-        ctx.model.logs.of(self.partition)
+        ctx.cluster.logs.of(self.partition)
     }
 
     /// The copies of its record in the last version of that log.

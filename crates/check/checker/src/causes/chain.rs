@@ -1,19 +1,18 @@
 //! The steps of a causal chain, each with the event that shows it.
 
 use super::faults::{self, seen_from};
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::index::Slot;
+use crate::context::Context;
 use crate::finding::{Lane, Link, Span, Step};
-use crate::observations::FaultPhrases;
-use crate::observations::{Ends, FIGURES, LEADER_EPOCH, Op, is_client};
 use crate::rules::description::Description;
+use crate::sentences::faults::FaultPhrases;
 use crate::words;
-use perjury_history::note::{ClusterNote, Observation};
-use perjury_history::{F, KeyId, Kind, MopRef, Note, Process, ReplicaStep};
 use perjury_model::Period;
-use perjury_model::faults::Fault;
-use perjury_model::log::{LeaderEpoch, PartitionLog, ReplicaEvent};
+use perjury_model::brokers::faults::Fault;
+use perjury_model::brokers::replicas::{LeaderEpoch, PartitionLog, ReplicaEvent};
+use perjury_model::cold::Order;
+use perjury_model::records::Slot;
+use perjury_model::rows::{Ends, FIGURES, LEADER_EPOCH, Op, is_client};
+use perjury_model::values::{KeyId, Kind, MopRef, Process, ReplicaStep};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long after an acknowledgement a fault still belongs to the same chain.
@@ -126,7 +125,7 @@ pub(super) fn of_row(
     row: usize,
     known: Option<String>,
 ) -> Link {
-    let f = ctx.history.f(row);
+    let op = ctx.history.op(row);
     let step = if matches!(ctx.history.op(row), Op::Poll | Op::ShareFetch) {
         Step::Read
     } else {
@@ -143,7 +142,7 @@ pub(super) fn of_row(
             _ => format!("called {}", ctx.history.spelling(row)),
         };
         match ctx.history.kind(row) {
-            Kind::Fail if *f == F::Txn => format!("{done}, and its transaction was aborted"),
+            Kind::Fail if op == Op::Txn => format!("{done}, and its transaction was aborted"),
             Kind::Fail
                 if let (Op::Committed, Some(error)) =
                     (ctx.history.op(row), ctx.history.error(row)) =>
@@ -188,7 +187,7 @@ pub(super) fn of_share_group(ctx: &Context<'_>, case: &Description, row: usize) 
             };
             Some(format!(
                 "{} offset {offset} of {name}{silence}",
-                crate::observations::done(answer.how)
+                perjury_model::rows::done(answer.how)
             ))
         }
         _ => None,
@@ -209,10 +208,10 @@ fn observed(ctx: &Context<'_>, name: &str, row: usize) -> Option<String> {
         let generation = given.generation.map(|number| format!(" in generation {number}"));
         return Some(format!("was assigned {name}{}", generation.unwrap_or_default()));
     }
-    if let Some(ends) = observed.ends.iter().find(|e| e.row == row && e.key == name) {
+    if let Some(ends) = ctx.ends.iter().find(|e| e.row == row && e.key == name) {
         return Some(format!("was told {} for {name}", figures(ends)));
     }
-    let below = observed.deletions.iter().find(|d| d.ended == Some(row) && d.key == name)?.below?;
+    let below = ctx.deletions.iter().find(|d| d.ended == Some(row) && d.key == name)?.below?;
     Some(format!("deleted the records of {name} below offset {below}"))
 }
 
@@ -230,7 +229,7 @@ fn with_record(ctx: &Context<'_>, case: &Description, row: usize) -> Option<Stri
     let placed = |of, slot, offset| is_it(of, slot).then(|| ctx.placed(of, slot, offset));
     ctx.index.for_each_write(row, |of, slot, at| wrote = wrote.take().or(placed(of, slot, at)));
     ctx.index.for_each_read(row, |of, slot, at| read = read.take().or(placed(of, slot, at)));
-    let is_txn = *ctx.history.f(row) == F::Txn && ctx.promises.config.transactional != Some(false);
+    let is_txn = ctx.history.op(row) == Op::Txn && ctx.promises.config.transactional != Some(false);
     Some(match (wrote, read, ctx.history.kind(row)) {
         (Some(it), _, Kind::Ok) if is_txn => {
             format!("committed the transaction in which it had written {it}")
@@ -287,16 +286,6 @@ fn done(ctx: &Context<'_>, row: usize) -> String {
     words::list(&to_link)
 }
 
-/// What the node wrote into its log in this row, and when it was read.
-fn line(ctx: &Context<'_>, row: usize) -> Option<(Option<u64>, String)> {
-    let Note::Cluster(ClusterNote { at, seen, .. }) = ctx.history.note(row)? else { return None };
-    match seen {
-        Observation::Replica(said) => Some((at, said.line)),
-        Observation::TopicDiscarded { line, .. } => Some((at, line)),
-        _ => None,
-    }
-}
-
 pub(super) fn of_node(
     ctx: &Context<'_>,
     step: Step,
@@ -305,7 +294,7 @@ pub(super) fn of_node(
     text: String,
 ) -> Link {
     let (node, time, row) = at;
-    let said = line(ctx, row);
+    let said = ctx.history.logged_line(row);
     // Events that one node logged stay in its order.
     let read = said.as_ref().and_then(|(at, _)| i64::try_from((*at)?).ok());
     let (time, op) = (Some(read.unwrap_or(time)), Some(row as u64));
@@ -355,7 +344,7 @@ pub(super) fn cut(ctx: &Context<'_>, key: &str, what: &ReplicaEvent) -> Option<L
 
 /// The faults injected between two times, each node once.
 pub(super) fn faults(ctx: &Context<'_>, from: i64, to: i64) -> Vec<Link> {
-    ctx.model
+    ctx.cluster
         .faults
         .injected_between(from, to.min(from.saturating_add(SAME_STORY_NS)))
         .flat_map(hits)
@@ -403,7 +392,7 @@ pub(super) fn out_of_sync(
 /// The last fault that hit a node between two times. What it ended may be noticed only after it was healed.
 pub(super) fn last_fault(ctx: &Context<'_>, node: i32, from: i64, to: i64) -> Vec<Link> {
     let mut recent =
-        ctx.model.faults.injected_between(from.max(to.saturating_sub(SAME_STORY_NS)), to);
+        ctx.cluster.faults.injected_between(from.max(to.saturating_sub(SAME_STORY_NS)), to);
     recent
         .rfind(|fault| !fault.is_of_frames() && fault.nodes.contains(&node))
         .map_or_else(Vec::new, hits)
@@ -419,14 +408,14 @@ pub(super) fn shared_fault(ctx: &Context<'_>, node: i32, time: i64) -> Vec<Link>
 pub(super) fn fault_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> {
     let had =
         |fault: &Fault| fault.witnessed && !fault.is_of_frames() && fault.nodes.contains(&node);
-    ctx.model.faults.last_during(time, time, had).map(|fault| hit(fault, node))
+    ctx.cluster.faults.last_during(time, time, had).map(|fault| hit(fault, node))
 }
 
 /// The same, if it can have kept the node from fetching. A fault that hits the requests of clients cannot.
 pub(super) fn outage_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> {
     let had =
         |fault: &Fault| fault.witnessed && fault.nodes.contains(&node) && fault.stops_replication();
-    ctx.model.faults.last_during(time, time, had).map(|fault| hit(fault, node))
+    ctx.cluster.faults.last_during(time, time, had).map(|fault| hit(fault, node))
 }
 
 /// The chain with its faults described for the topic-partition that it is about.
@@ -459,7 +448,7 @@ pub(super) fn lanes(
     let terms = replicas.map_or(&[][..], PartitionLog::leaders);
     let end = (0..ctx.history.len()).rev().find_map(|row| ctx.history.time(row)).unwrap_or(to);
     let lane = |node: i32| {
-        let mut down = ctx.model.brokers.downtimes(node, Period { from: i64::MIN, to: end });
+        let mut down = ctx.cluster.brokers.downtimes(node, Period { from: i64::MIN, to: end });
         // The end of a process is noticed some time after its kill.
         for Period { from: since, .. } in &mut down {
             let fault = fault_of(ctx, node, *since).and_then(|link| faults::of_link(ctx, &link));
@@ -485,7 +474,7 @@ pub(super) fn lanes(
     };
     let named = chain.iter().filter_map(|link| link.node);
     let brokers = ctx
-        .model
+        .cluster
         .brokers
         .ids()
         .filter(|node| Some(i64::from(*node)) != ctx.history.separate_controller());

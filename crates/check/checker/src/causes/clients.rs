@@ -3,13 +3,13 @@
 use super::case::CaseToExplain;
 use super::chain::{self, did};
 use super::proof::Proof;
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach};
-use crate::facts::recovery::stalls;
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::names::{self, cause};
-use crate::observations::{ClientCrash, says_batch_expired};
+use crate::reach::{Damage, Reach};
 use crate::rules::description::Description;
+use perjury_model::recovery::stalls::stalls;
+use perjury_model::rows::{ClientCrash, says_batch_expired};
 
 /// Proves that a record reached the wrong partition in the buffer of a batch that had expired.
 ///
@@ -18,7 +18,7 @@ pub(super) fn overwritten(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option
     let (name, offset) = (case.partition, case.offset?);
     let (key, other) = (case.key?, case.meant_for?);
     let node = case.log(ctx)?.last_writer_of(offset)?.node;
-    let others = ctx.model.logs.of(other)?.leaders();
+    let others = ctx.cluster.logs.of(other)?.leaders();
     if others.is_empty() || others.iter().any(|term| term.node == node) {
         return None;
     }

@@ -3,14 +3,14 @@
 use super::case::CaseToExplain;
 use super::proof::{PossibleCause, Proof};
 use super::{chain, loss};
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::reach::Damage;
-use crate::facts::removals::is_aborted;
+use crate::context::Context;
 use crate::finding::Link;
 use crate::names::cause;
+use crate::reach::Damage;
 use crate::words;
-use perjury_history::trace::{Replica, Trace};
+use perjury_model::cold::Order;
+use perjury_model::logs::removals::is_aborted;
+use perjury_model::values::trace::{Replica, Trace};
 use std::ops::Range;
 
 pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof> {
@@ -123,7 +123,7 @@ fn absence(
     const MARKER_NS: i64 = 500_000_000;
     let (written, read) = (ctx.history.time(rows.start)?, ctx.history.time(rows.end)?);
     let key = case.partition;
-    let replicas = ctx.model.logs.of(key)?;
+    let replicas = ctx.cluster.logs.of(key)?;
     let term = replicas.leader_at(read)?;
     let (node, topic) = (term.node, key.rsplit_once('-').map(|(topic, _)| topic));
     let mut settings =

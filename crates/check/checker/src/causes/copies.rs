@@ -12,19 +12,18 @@ use super::loss;
 use super::loss::Placed;
 use super::proof::{PossibleCause, Proof};
 use super::records::slots;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::names::cause;
+use crate::reach::{Damage, Reach};
 use crate::rules::description::Record;
 use crate::rules::observe::Observations;
-use perjury_history::note::{ClusterNote, Observation};
-use perjury_history::witness::Mismatch;
-use perjury_history::{KeyId, Note, Process, ReplicaStep, Scalar, StoredEpoch};
-use perjury_model::faults::Fault;
-use perjury_model::log::LeaderEpoch;
+use perjury_model::brokers::faults::Fault;
+use perjury_model::brokers::replicas::LeaderEpoch;
+use perjury_model::cold::Order;
+use perjury_model::records::Slot;
+use perjury_model::values::witness::Mismatch;
+use perjury_model::values::{KeyId, Process, ReplicaStep, Scalar, StoredEpoch};
 
 /// Proves why the case's value is at several offsets.
 pub(super) fn prove(
@@ -45,7 +44,7 @@ pub(super) fn prove(
     if [first, second].iter().any(|offset| slots(ctx, key, *offset, None).len() > 1) {
         return None;
     }
-    let replicas = ctx.model.logs.of(name)?;
+    let replicas = ctx.cluster.logs.of(name)?;
     let copies = [first, second].map(|offset| (offset, seen.get(key, offset, slot).row()));
     let [(_, Some(one)), (_, Some(two))] = copies else { return None };
     let term = |offset| replicas.last_writer_of(offset);
@@ -172,7 +171,7 @@ fn refused_after_restart(
     [first, second]: [i64; 2],
 ) -> Option<(String, Vec<Link>)> {
     let (name, time) = (&*refusal.key, *refusal.times.first()?);
-    let replicas = ctx.model.logs.of(name)?;
+    let replicas = ctx.cluster.logs.of(name)?;
     let term = replicas.leader_at(time).filter(|term| term.start > Some(first))?;
     let restarts = replicas.restarts(term.node, written.time, time);
     let restart = restarts
@@ -234,7 +233,7 @@ pub(super) fn possibly_overtaken(
     let (sent, answered) = (table.sent_at(slot)?, table.writer(slot)?);
     let (sent, answered) = (ctx.history.time(sent)?, ctx.history.time(answered)?);
     let holds_back = |fault: &Fault| fault.cost().is_some_and(|cost| cost.delays_requests);
-    ctx.model.faults.last_during(sent, answered, holds_back)?;
+    ctx.cluster.faults.last_during(sent, answered, holds_back)?;
     is_same_batch(ctx, case, [first, second])
         .is_none()
         .then(|| PossibleCause::new(cause::RETRY_APPENDED_AGAIN).reaching(reach(ctx, case)))
@@ -276,20 +275,10 @@ fn stored(
 ) -> Option<StoredEpoch> {
     let (_, id) = raised.line.as_ref()?.split_once("PID{Id:")?;
     let id: i64 = id.split(',').next()?.parse().ok()?;
-    // Logs are read after the clients have ended.
-    let is_note = |row: &usize| !matches!(ctx.history.process(*row), Some(Process::Client(_)));
-    (0..ctx.history.len()).rev().take_while(is_note).find_map(|row| {
-        match ctx.history.note(row)? {
-            Note::Cluster(ClusterNote {
-                node: of, seen: Observation::StoredEpoch(stored), ..
-            }) if (of, stored.producer_id) == (Some(node), id)
-                && (stored.offsets.0..=stored.offsets.1).contains(&offset)
-                && format!("{}-{}", stored.topic, stored.partition) == name =>
-            {
-                Some(stored)
-            }
-            _ => None,
-        }
+    ctx.history.stored_epochs(node).find(|stored| {
+        stored.producer_id == id
+            && (stored.offsets.0..=stored.offsets.1).contains(&offset)
+            && format!("{}-{}", stored.topic, stored.partition) == name
     })
 }
 
@@ -304,30 +293,20 @@ fn raised(ctx: &Context<'_>, key: KeyId, slot: Slot) -> Option<(Link, Link)> {
     };
     let named = ctx.history.producer(sent);
     let whose = named.and_then(|producer| u32::try_from(producer).ok()).or(own)?;
-    let raised = (sent..ended).find_map(|row| match ctx.history.note(row)? {
-        Note::Cluster(ClusterNote {
-            seen: Observation::ProducerEpoch { producer, reason, line },
-            ..
-        }) if producer == whose => {
-            let because =
-                reason.map_or_else(String::new, |reason| format!(" It had logged: {reason}"));
-            let text = format!("Producer {whose} started a new epoch.{because}");
-            let label = "starts a new producer epoch".to_owned();
-            let (time, op) = (ctx.history.time(row), Some(row as u64));
-            let step = Step::ProducerEpoch;
-            Some(Link {
-                step,
-                time,
-                node: None,
-                process: Some(whose),
-                label,
-                text,
-                op,
-                line: Some(line),
-            })
-        }
-        _ => None,
-    })?;
+    let mut epochs = (sent..ended).filter_map(|row| Some((row, ctx.history.new_epoch(row)?)));
+    let (row, epoch) = epochs.find(|(_, epoch)| epoch.producer == whose)?;
+    let because =
+        epoch.reason.map_or_else(String::new, |reason| format!(" It had logged: {reason}"));
+    let raised = Link {
+        step: Step::ProducerEpoch,
+        time: ctx.history.time(row),
+        node: None,
+        process: Some(whose),
+        label: "starts a new producer epoch".to_owned(),
+        text: format!("Producer {whose} started a new epoch.{because}"),
+        op: Some(row as u64),
+        line: Some(epoch.line),
+    };
     let value = ctx.quoted(table, slot);
     let text = format!("Value {value} was handed to producer {whose} once.");
     let sent = operation(ctx, Step::Acknowledged, sent, None, format!("sends value {value}"), text);

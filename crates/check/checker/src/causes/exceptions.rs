@@ -1,10 +1,10 @@
 //! The findings of exceptions in brokers' logs: one for each class and place.
 
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::{Finding, Link, Step};
 use crate::judgement::judged::Judged;
 use crate::rules::broker_exception::{RULE, sentence, signature};
-use perjury_model::brokers::Exception;
+use perjury_model::brokers::processes::Exception;
 use std::collections::BTreeMap;
 
 pub(super) fn findings(ctx: &Context<'_>, anomalies: &[&Judged<'_>]) -> Vec<Finding> {
@@ -12,7 +12,7 @@ pub(super) fn findings(ctx: &Context<'_>, anomalies: &[&Judged<'_>]) -> Vec<Find
         return Vec::new();
     };
     let mut all = BTreeMap::<String, (&Exception, u64)>::new();
-    for one in ctx.model.brokers.exceptions() {
+    for one in ctx.cluster.brokers.exceptions() {
         all.entry(signature(one)).or_insert((one, 0)).1 += 1;
     }
     let finding = |(signature, (first, count)): (String, (&Exception, u64))| Finding {

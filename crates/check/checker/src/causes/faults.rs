@@ -1,17 +1,19 @@
 //! Whom a fault hit.
 
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::{Link, Step};
-use perjury_model::faults::Fault;
+use perjury_model::brokers::faults::Fault;
 
 /// The fault that a link is about.
 pub(super) fn of_link<'c>(ctx: &'c Context<'_>, link: &Link) -> Option<&'c Fault> {
-    ctx.model.faults.begun_in(usize::try_from(link.op.filter(|_| link.step == Step::Fault)?).ok()?)
+    ctx.cluster
+        .faults
+        .begun_in(usize::try_from(link.op.filter(|_| link.step == Step::Fault)?).ok()?)
 }
 
 /// Whether it hit every broker of a cluster that has several.
 pub(super) fn hit_all(ctx: &Context<'_>, fault: &Fault) -> bool {
-    let mut known = ctx.model.brokers.ids().peekable();
+    let mut known = ctx.cluster.brokers.ids().peekable();
     let is_meant = fault.is_aimed_at_all();
     let is_whole = known.peek().is_some() && known.all(|node| fault.nodes.contains(&node));
     fault.nodes.len() > 1 && (is_meant || is_whole)
@@ -23,7 +25,7 @@ pub(super) fn hit_leader(ctx: &Context<'_>, key: &str, fault: &Fault) -> bool {
 }
 
 fn leader(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<i32> {
-    Some(ctx.model.logs.of(key)?.leader_at(fault.start?)?.node)
+    Some(ctx.cluster.logs.of(key)?.leader_at(fault.start?)?.node)
 }
 
 /// A fault that was aimed at the leader of another topic-partition, as it affected this one: its broker may have led this one too.

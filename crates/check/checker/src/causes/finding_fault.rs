@@ -3,12 +3,12 @@
 use super::faults::{hit_all, hit_leader, of_link, seen_from};
 use super::proof::Proof;
 use super::rollbacks::OFFSETS;
-use crate::cold::Gather;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::judgement::judged::Selection;
-use crate::observations::FaultPhrases;
-use perjury_model::faults::Fault;
+use crate::sentences::faults::FaultPhrases;
+use perjury_model::brokers::faults::Fault;
+use perjury_model::cold::Gather;
 use std::collections::BTreeSet;
 
 /// A fault, with the topic-partition of a case that it led to.
@@ -90,7 +90,7 @@ fn of_unproved<'c>(
     if !cases.places.iter().any(|place| proofs.iter().any(|proof| proof.key == place.key)) {
         keys = proofs.iter().map(|proof| &*proof.key).collect();
     }
-    let faults = ctx.model.faults.injected_between(i64::MIN, i64::MAX);
+    let faults = ctx.cluster.faults.injected_between(i64::MIN, i64::MAX);
     let pairs = faults.flat_map(|fault| keys.iter().map(move |key| (fault, *key)));
 
     pairs

@@ -5,17 +5,17 @@ use super::proof::Proof;
 use super::sorting::{self, Group, Part};
 use super::{chain, clients, diagram, exceptions, finding_fault, party, provers, trace};
 use crate::catalogue;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::excuse::Lookalike;
+use crate::context::Context;
 use crate::finding::{Finding, Link};
 use crate::judgement::judged::{Judged, Listed, Selection};
 use crate::ledger::Fates;
 use crate::names;
-use crate::observations::Op;
 use crate::report::Owner;
 use crate::rules::description::Description;
 use crate::rules::observe::Observations;
+use perjury_model::cold::Order;
+use perjury_model::excuses::excuse::Lookalike;
+use perjury_model::rows::Op;
 use perjury_report::catalogue::published::Published;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -145,7 +145,7 @@ fn finding(ctx: &Context<'_>, seen: &Observations, group: &mut Group<'_>) -> Opt
             first.map_or_else(Vec::new, |one| chain::of_operations(ctx, one)),
         ),
     };
-    let replicas = key.as_ref().and_then(|key| ctx.model.logs.of(key));
+    let replicas = key.as_ref().and_then(|key| ctx.cluster.logs.of(key));
     let chain = chain::ordered(chain::about(ctx, key.as_deref(), chain));
     let own = proofs.first().and_then(|proof| proof.listed).filter(|_| part == 0);
     let shown = own.unwrap_or_else(|| shown(cases, key.as_deref(), &chain));
@@ -254,7 +254,7 @@ fn missing(ctx: &Context<'_>, anomaly: &str) -> String {
             "The brokers' logs since the last fault may say why, and a replay with another client whether it is the client's doing.".to_owned()
         }
         None if ctx.promises.config.replication_factor == Some(1) => OF_ONE_REPLICA.to_owned(),
-        None if ctx.model.logs.has_replica_logs() => UNEXPLAINED.to_owned(),
+        None if ctx.cluster.logs.has_replica_logs() => UNEXPLAINED.to_owned(),
         None => SILENT.to_owned(),
     }
 }

@@ -12,18 +12,18 @@ use super::proof::{PossibleCause, Proof};
 use super::records::slots;
 use super::rollbacks::{self, OFFSETS};
 use crate::catalogue::brief::Cause;
-use crate::facts::Context;
-use crate::facts::expiry::expired;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::Link;
 use crate::names::cause;
-use crate::observations::period;
-use crate::observations::{Committed, moves, reads_count};
+use crate::reach::{Damage, Reach};
 use crate::rules::observe::Observations;
 use perjury_model::Period;
-use perjury_model::commits::{Commits, Range};
-use perjury_model::leaders::ELECTION_DELAY_NS;
-use perjury_model::log::CoordinatorChange;
+use perjury_model::brokers::leaders::ELECTION_DELAY_NS;
+use perjury_model::brokers::replicas::CoordinatorChange;
+use perjury_model::consumers::commits::{Commits, Range};
+use perjury_model::consumers::expiry::expired;
+use perjury_model::consumers::observed::Committed;
+use perjury_model::rows::{moves, period};
 
 /// How far an in-sync follower's high watermark may lag: `replica.lag.time.max.ms` is 30000 by default.
 const IN_SYNC_LAG_NS: i64 = 30_000_000_000;
@@ -45,11 +45,11 @@ pub(super) fn gone_back(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<P
     }
     let (from, to) = (ctx.history.time(committed)?, ctx.history.time(asked)?);
     let mut links = case.steps_with_record(ctx);
-    let Some(change) = ctx.model.logs.coordinator_change(OFFSETS, from, to) else {
+    let Some(change) = ctx.cluster.logs.coordinator_change(OFFSETS, from, to) else {
         // The commit may have reached a coordinator that was replaced or restarted, or its successor may not have been seen yet.
         let since = ctx.history.time(ctx.invoked(committed)?)?.saturating_sub(ELECTION_DELAY_NS);
-        let is_steady = ctx.model.logs.coordinator_change(OFFSETS, since, from).is_none()
-            && !ctx.model.disturbed_coordinator(OFFSETS, Period { from: since, to });
+        let is_steady = ctx.cluster.logs.coordinator_change(OFFSETS, since, from).is_none()
+            && !ctx.cluster.disturbed_coordinator(OFFSETS, Period { from: since, to });
         let why = "The coordinator did not change, but returned an older commit than the last one that it had accepted.";
         let proof = || {
             Proof::new(
@@ -105,7 +105,7 @@ fn lost_in(
         // If the log lost its end, the commits may have been there.
         None => {
             let since = Period { from: oldest.unwrap_or(new.time), to: i64::MAX };
-            (!ctx.model.coordinator_truncated(OFFSETS, since))
+            (!ctx.cluster.coordinator_truncated(OFFSETS, since))
                 .then_some(cause::COMMITS_LOST_WITH_COORDINATOR)
         }
     }
@@ -118,7 +118,7 @@ pub(super) fn replaced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pr
     let [given, went_on] = case.pair().filter(|_| rollbacks::during(ctx, case).is_none())?;
     let claims = &ctx.observed().accepted;
     let claimed = claims.iter().find(|c| c.row == went_on && c.at.1 == key).map(|c| c.generation);
-    if claimed.is_none() && !reads_count(ctx.history.f(went_on)) {
+    if claimed.is_none() && !ctx.history.op(went_on).reads() {
         return None;
     }
     ctx.observed().ownership.assigned_in(&key, given)?;
@@ -303,7 +303,7 @@ pub(super) fn possible_causes_behind(
     let (resumed, proof) = (Resumed::of(ctx, case)?, case.promise?);
     let Period { from, to } = period(ctx.history, ctx.began(proof), resumed.row);
     let change =
-        ctx.model.logs.coordinator_change(OFFSETS, from.saturating_sub(ELECTION_DELAY_NS), to);
+        ctx.cluster.logs.coordinator_change(OFFSETS, from.saturating_sub(ELECTION_DELAY_NS), to);
     let mut all = Vec::new();
     if resumed.is_at_earlier_commit() {
         // A coordinator that returns older commits does so after a failover too.

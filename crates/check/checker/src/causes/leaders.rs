@@ -7,18 +7,17 @@
 use super::case::CaseToExplain;
 use super::chain::{self, elected};
 use super::proof::{PossibleCause, Proof};
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::names::cause;
-use crate::observations::period;
-use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LEADER_EPOCH, Op};
 use perjury_model::Period;
-use perjury_model::log::LeaderEpoch;
+use perjury_model::brokers::replicas::LeaderEpoch;
+use perjury_model::rows::{Ends, FIGURES, HIGH_WATERMARK, LEADER_EPOCH, Op, period};
 
 /// Proves why the later of the case's two responses had a lower offset.
 pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof> {
     let name = case.partition;
-    let answer = |row: usize| ctx.observed().ends.iter().find(|e| e.row == row && e.key == name);
+    let answer = |row: usize| ctx.ends.iter().find(|e| e.row == row && e.key == name);
     let [earlier, later] = case.pair()?;
     let (earlier, later) = (answer(earlier)?, answer(later)?);
     let mut ends = (0..LEADER_EPOCH)
@@ -37,14 +36,14 @@ pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof
     let (start, former) =
         (term.start?, before.iter().rfind(|t| t.node != term.node).map(|t| t.node));
     let request = Period { from: asked, to: answered };
-    let is_away = |node: i32| ctx.model.brokers.downtimes(node, request) == [request];
+    let is_away = |node: i32| ctx.cluster.brokers.downtimes(node, request) == [request];
     let by_new = match later.figures[LEADER_EPOCH] {
         Some(_) => names(later, term),
         None => former.is_none_or(is_away),
     };
     // A leader whose log was rolled back knows no better.
     if ctx
-        .model
+        .cluster
         .rollback(name, Period { from: replied.min(term.time), to: answered.max(term.time) })
         .is_some()
     {
@@ -92,7 +91,7 @@ pub(super) fn possible_causes(
     let is_query =
         |row: &&usize| matches!(ctx.history.op(**row), Op::ListOffsets | Op::OffsetsForTimes);
     let asked = *case.rows.iter().rfind(is_query)?;
-    ctx.model.leaders.election(case.partition, period(ctx.history, ctx.began(asked), asked))?;
+    ctx.cluster.leaders.election(case.partition, period(ctx.history, ctx.began(asked), asked))?;
     let both = [cause::DEPOSED_LEADER_ANSWERS, cause::NEW_LEADER_BEHIND].map(PossibleCause::new);
     prove(ctx, case).is_none().then(|| both.into())
 }

@@ -6,18 +6,19 @@ use super::chain::{self, cut, elected, operation};
 use super::proof::Proof;
 use super::records::slots;
 use crate::catalogue::brief::Cause;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::names::cause;
+use crate::reach::{Damage, Reach};
 use crate::rules::observe::Observations;
 use crate::words;
-use perjury_history::{KeyId, ReplicaStep};
 use perjury_model::Answer;
-use perjury_model::faults::Fault;
-use perjury_model::leaders::ELECTION_DELAY_NS;
-use perjury_model::log::{Fate, LeaderEpoch, PartitionLog, Promised, ReplicaEvent, Whereabouts};
+use perjury_model::brokers::faults::Fault;
+use perjury_model::brokers::leaders::ELECTION_DELAY_NS;
+use perjury_model::brokers::replicas::{LeaderEpoch, PartitionLog, ReplicaEvent};
+use perjury_model::fates::versions::{Fate, Promised, Whereabouts};
+use perjury_model::records::Slot;
+use perjury_model::values::{KeyId, ReplicaStep};
 
 /// A value at an offset.
 #[derive(Debug, Clone, Copy)]
@@ -76,7 +77,7 @@ pub(super) fn of_case(
 /// Proves why this value is not at this offset any more.
 pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, placed: Placed) -> Option<Proof> {
     let Placed { key, offset, slot } = placed;
-    let (log, there) = (ctx.model.logs.of(&ctx.key(key))?, seen.get(key, offset, slot));
+    let (log, there) = (ctx.cluster.logs.of(&ctx.key(key))?, seen.get(key, offset, slot));
     let sent = ctx.index.key(key).sent_at(slot).and_then(|row| ctx.history.time(row));
     let answered = there.sent.and_then(|row| ctx.answered_at(row, key, slot));
     let of_read = || log.earlier_version_of_read(offset, sent?, ctx.history.time(there.polled?)?);
@@ -125,7 +126,7 @@ fn prove_before(
     let there = seen.get(key, offset, slot);
     let acknowledged = there.sent.filter(|row| ctx.is_ok(*row));
     let name = ctx.key(key);
-    let log = ctx.model.logs.of(&name)?;
+    let log = ctx.cluster.logs.of(&name)?;
     // A transaction that was aborted was told its offsets all the same.
     let row = acknowledged.or(there.polled).or(there.sent)?;
     let place = log.whereabouts(Promised {
@@ -135,7 +136,7 @@ fn prove_before(
         is_acknowledged: Some(row) == there.sent,
     })?;
     let record = Record { placed, name, log, row, promised: place.record };
-    let (fate, instead) = (log.fate(&place, &ctx.model.faults)?, instead(ctx, seen, &record));
+    let (fate, instead) = (log.fate(&place, &ctx.cluster.faults)?, instead(ctx, seen, &record));
     let is_stored = ctx
         .stored_copies(key, slot)
         .event()
@@ -489,7 +490,7 @@ fn first_promise(ctx: &Context<'_>, record: &Record<'_>, writer: &LeaderEpoch) -
     };
     if let Some(seen) = link.time
         && let Some(killed) =
-            ctx.model.faults.last_during(writer.time, seen, kills).and_then(|fault| fault.start)
+            ctx.cluster.faults.last_during(writer.time, seen, kills).and_then(|fault| fault.start)
     {
         link.text += &format!(
             " The client saw the answer {} after the kill.",

@@ -12,15 +12,16 @@ use super::chain::did;
 use super::proof::{PossibleCause, Proof};
 use super::rollbacks;
 use super::transactions::{LATE_END, delivery, inits, late_request};
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::names::{self, cause};
-use crate::observations::{Init, Op, period};
-use crate::par::locked;
-use perjury_history::{KeyId, Kind, Process};
-use perjury_model::transactions::{Ending, LateRequest, Transaction};
+use crate::reach::{Damage, Reach};
+use perjury_model::par::locked;
+use perjury_model::producers::inits::Init;
+use perjury_model::producers::transactions::{Ending, LateRequest, Transaction};
+use perjury_model::records::Slot;
+use perjury_model::rows::{Op, period};
+use perjury_model::values::{KeyId, Kind, Process};
 use perjury_model::{Answer, Period};
 
 /// The transaction that a case is about, as far as one topic-partition shows it.
@@ -102,7 +103,7 @@ impl<'c> Part<'c> {
     fn ending(&self) -> Answer<Ending> {
         let number = |one: &Written| self.ctx.number_of(self.key, one.slot);
         let values = Vec::from_iter(self.records().iter().filter_map(number));
-        self.ctx.model.ending(&self.ctx.key(self.key), self.whole, &values)
+        self.ctx.cluster.ending(&self.ctx.key(self.key), self.whole, &values)
     }
 
     /// Whether its producer never ended it, so that nothing could be refused, and its successor should have had it aborted.
@@ -114,7 +115,7 @@ impl<'c> Part<'c> {
     /// Whether nobody received any of its records, although no leader lacked them.
     fn is_hidden(&self) -> Option<bool> {
         let Written { slot, offset } = *self.records().first()?;
-        let log = self.ctx.model.logs.of(&self.ctx.key(self.key))?;
+        let log = self.ctx.cluster.logs.of(&self.ctx.key(self.key))?;
         let is_kept = log.lasting_writer_of(offset?, self.whole.began?).is_some()
             || self.ctx.is_stored(self.key, slot);
         Some(is_kept && !self.received().contains(&true))
@@ -229,11 +230,11 @@ fn is_about_time(case: &CaseToExplain<'_>) -> bool {
 fn follows_rollback(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> bool {
     // Without the brokers' logs, any failover may have.
     let may_have = |period| {
-        !ctx.model.logs.has_replica_logs()
-            && ctx.model.any_failover(case.partition, period).is_some()
+        !ctx.cluster.logs.has_replica_logs()
+            && ctx.cluster.any_failover(case.partition, period).is_some()
     };
     case.period.is_some_and(|period| {
-        ctx.model.rollback(case.partition, period).is_some() || may_have(period)
+        ctx.cluster.rollback(case.partition, period).is_some() || may_have(period)
     }) || rollbacks::during(ctx, case).is_some()
 }
 
@@ -295,10 +296,10 @@ pub(super) fn prove<'c>(ctx: &'c Context<'c>, case: &CaseToExplain<'_>) -> Optio
 
 /// Whether a transaction coordinator changed while this transaction ran or shortly before. Two coordinators may each have written a marker.
 fn has_new_coordinator(ctx: &Context<'_>, own: &Transaction) -> bool {
-    let from = own
-        .began
-        .map_or(i64::MIN, |began| began.saturating_sub(perjury_model::leaders::ELECTION_DELAY_NS));
-    ctx.model
+    let from = own.began.map_or(i64::MIN, |began| {
+        began.saturating_sub(perjury_model::brokers::leaders::ELECTION_DELAY_NS)
+    });
+    ctx.cluster
         .logs
         .coordinator_change(rollbacks::TRANSACTIONS, from, own.ended.unwrap_or(i64::MAX))
         .is_some()
@@ -332,7 +333,7 @@ pub(super) fn possible_causes<'c>(
     // Without the log, such a commit shows only as records that were read too early, or that stayed although they were aborted.
     let has_unseen_commit = ending.is_none()
         && (is_early || (is_aborted && stayed))
-        && ctx.transactions().may_have_unseen_commit(ctx.model, own.whole);
+        && ctx.transactions().may_have_unseen_commit(ctx.cluster, own.whole);
     let is_late = match ending {
         // The records after such a marker are in no transaction, and get whichever marker comes next.
         Some(ending) => ending.is_unasked || (has_late_request && lacks_marker),
@@ -381,7 +382,7 @@ pub(super) fn not_fenced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
     };
     let since = inits(ctx, row).iter().rfind(is_own).map_or(row, |init| init.invoked);
     let Period { from, to } = period(ctx.history, since, row);
-    if ctx.model.logs.has_returning_coordinator(rollbacks::TRANSACTIONS, from, to) {
+    if ctx.cluster.logs.has_returning_coordinator(rollbacks::TRANSACTIONS, from, to) {
         return None;
     }
     let (key, chain) = (case.partition.to_owned(), case.steps_with_record(ctx));
@@ -402,9 +403,9 @@ pub(super) fn missing(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pro
     let since_its_start = Period { from: i64::MIN, to: case.period?.to };
     let was_cut = case.log(ctx).zip(case.offset).is_some_and(|(log, offset)| {
         log.lost_records(offset, since_its_start)
-            || ctx.model.rollback(key, since_its_start).is_some()
+            || ctx.cluster.rollback(key, since_its_start).is_some()
     });
-    let has_forgotten = ctx.model.coordinator_truncated(rollbacks::TRANSACTIONS, since_its_start);
+    let has_forgotten = ctx.cluster.coordinator_truncated(rollbacks::TRANSACTIONS, since_its_start);
     if key.is_empty() || was_cut || has_forgotten || rollbacks::during(ctx, case).is_some() {
         return None;
     }

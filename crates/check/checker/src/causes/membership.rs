@@ -1,8 +1,8 @@
 //! To which finding a case belongs, by the records that it is about.
 
 use super::basis;
-use crate::facts::Context;
-use crate::facts::reach::{Reaches, Subject};
+use crate::context::Context;
+use crate::reach::{Reaches, Subject};
 use crate::rules::Rule;
 use crate::rules::about::{About, digest};
 use crate::rules::cases::Case;

@@ -5,15 +5,15 @@ use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_REPLICA, UNREADABLE_LOG,
 };
 use crate::catalogue::{self, Clause, clients};
-use crate::facts::Context;
-use crate::facts::control::{Culprit, culprit};
-use crate::facts::recovery::stalls;
+use crate::context::Context;
 use crate::finding::Finding;
 use crate::names;
-use crate::observations::Recorder;
 use crate::report::Judgement;
-use perjury_history::recovery::Task;
-use perjury_history::witness::Difference;
+use perjury_model::recovery::control::{Culprit, culprit};
+use perjury_model::recovery::stalls::stalls;
+use perjury_model::rows::Recorder;
+use perjury_model::values::recovery::Task;
+use perjury_model::values::witness::Difference;
 use perjury_report::catalogue::published::{LIBRDKAFKA, Published};
 use perjury_report::party::{AtFault, Party};
 use std::collections::BTreeSet;

@@ -2,8 +2,8 @@
 
 use super::chain;
 use crate::catalogue::brief::Cause;
-use crate::facts::reach::Reach;
 use crate::finding::Link;
+use crate::reach::Reach;
 
 /// The result of a proof.
 #[derive(Debug, Clone)]

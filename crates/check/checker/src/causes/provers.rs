@@ -6,7 +6,7 @@ use super::{
     answers, clients, compaction, copies, groups, leaders, loss, markers, party, reads, responses,
     rollbacks, transactions, wire, writes,
 };
-use crate::facts::Context;
+use crate::context::Context;
 use crate::rules::description::Description;
 use crate::rules::observe::Observations;
 use crate::rules::{Prover, Rule};
@@ -18,9 +18,9 @@ pub(super) fn of(
     is_violation: bool,
 ) -> impl Iterator<Item = Prover> {
     // What clients saw says what broke. The brokers' logs can say why, and for some causes so can the batches and markers of a partition.
-    let has_batches = !ctx.model.stored.is_empty();
+    let has_batches = !ctx.cluster.stored.is_empty();
     let (has_logs, has_discards) =
-        (ctx.model.logs.has_replica_logs(), ctx.model.logs.has_discards());
+        (ctx.cluster.logs.has_replica_logs(), ctx.cluster.logs.has_discards());
     rule.provers.iter().copied().filter(move |prover| {
         match prover {
             Prover::DiscardedTopic => has_discards,

@@ -9,13 +9,14 @@ use super::case::CaseToExplain;
 use super::chain::did;
 use super::proof::{PossibleCause, Proof};
 use super::rollbacks;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reach};
-use crate::facts::walk::Gap;
+use crate::context::Context;
 use crate::finding::Step;
 use crate::names::cause;
-use perjury_history::{F, KeyId, Process};
+use crate::reach::{Damage, Reach};
+use perjury_model::consumers::walk::Gap;
+use perjury_model::records::Slot;
+use perjury_model::rows::Op;
+use perjury_model::values::{KeyId, Process};
 use perjury_model::{Answer, Period};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -131,7 +132,7 @@ fn proof(ctx: &Context<'_>, case: &Skip, cause: &'static str, why: &str) -> Proo
 /// returned afterwards.
 fn assignments(ctx: &Context<'_>) -> BTreeMap<Process, Vec<usize>> {
     let mut all: BTreeMap<Process, Vec<usize>> = BTreeMap::new();
-    let rows = ctx.history.rows_of(|f| matches!(f, F::Assign | F::Subscribe));
+    let rows = ctx.history.rows_of_ops(|op| matches!(op, Op::Assign | Op::Subscribe));
     for row in rows.filter(|row| ctx.is_ok(*row)) {
         if let (Some(process), Some(invoked)) = (ctx.history.process(row), ctx.invoked(row)) {
             all.entry(process).or_default().push(invoked);
@@ -163,22 +164,22 @@ fn skip(
     let was_read = table.first_read(slot).is_some();
     let stands_once = table.first_and_last(slot) == Some((place, place));
     let may_be_gone = || ctx.may_be_gone(key, slot, Some(poll));
-    let is_owed = (*ctx.history.f(sent) == F::Send && was_read) || is_readable(ctx, key, slot);
+    let is_owed = (ctx.history.op(sent) == Op::Send && was_read) || is_readable(ctx, key, slot);
     if !is_owed || !stands_once || may_be_gone() {
         return None;
     }
     let (offset, written) = (table.offset_at(place), ctx.answered_at(sent, key, slot)?);
     let (name, since) = (ctx.key(key), Period { from: written, to: i64::MAX });
-    let log = ctx.model.logs.of(&name)?;
+    let log = ctx.cluster.logs.of(&name)?;
     let writer = log.kept_by_all(offset, written).and(log.lasting_writer_of(offset, written))?;
     if log.has_divergent_leader(offset, writer) {
         return None;
     }
     // After a rollback, the poll may have read another version of the log, or the record may have got another marker. A rollback before
     // the record was written counts too, since a consumer may return records that it fetched long ago.
-    let is_rolled_back = ctx.model.rollback(&name, Period { from: i64::MIN, ..since }).is_some()
+    let is_rolled_back = ctx.cluster.rollback(&name, Period { from: i64::MIN, ..since }).is_some()
         || (table.producers.has_transactions
-            && ctx.model.coordinator_rollback(rollbacks::TRANSACTIONS, since).is_some());
+            && ctx.cluster.coordinator_rollback(rollbacks::TRANSACTIONS, since).is_some());
     (table.sent_at(slot)? < poll && !is_rolled_back).then_some(Skip {
         key,
         offset,

@@ -1,9 +1,9 @@
 //! The records at and after an offset.
 
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use perjury_history::{KeyId, Scalar};
+use crate::context::Context;
+use perjury_model::cold::Order;
+use perjury_model::records::Slot;
+use perjury_model::values::{KeyId, Scalar};
 
 /// The values at an offset, the wanted one first.
 pub(super) fn slots(

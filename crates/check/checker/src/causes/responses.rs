@@ -3,13 +3,13 @@
 use super::case::CaseToExplain;
 use super::proof::Proof;
 use crate::catalogue::brief::Cause;
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::names::cause;
-use crate::observations::RecordedResponse;
+use crate::reach::{Damage, Reach};
 use crate::words;
-use perjury_history::responses::Defect;
+use perjury_model::rows::RecordedResponse;
+use perjury_model::values::responses::Defect;
 
 fn cause_of(defect: Defect) -> Option<Cause> {
     Some(match defect {

@@ -4,10 +4,10 @@
 use super::case::CaseToExplain;
 use super::loss;
 use super::proof::PossibleCause;
-use crate::facts::Context;
+use crate::context::Context;
 use perjury_model::Period;
-use perjury_model::leaders::ELECTION_DELAY_NS;
-use perjury_model::log::Rollback;
+use perjury_model::brokers::leaders::ELECTION_DELAY_NS;
+use perjury_model::fates::rollback::Rollback;
 
 /// Where Kafka's coordinators keep what groups committed.
 pub(super) const OFFSETS: &str = "__consumer_offsets";
@@ -21,10 +21,10 @@ pub(super) fn during<'c>(ctx: &'c Context<'_>, case: &CaseToExplain<'_>) -> Opti
     let seen = Period { to: to.saturating_add(ELECTION_DELAY_NS), ..period };
     let is_in_time = |one: &Rollback<'_>| {
         one.leader.time <= to
-            || ctx.model.faults.injected_between(to, one.leader.time).next().is_none()
+            || ctx.cluster.faults.injected_between(to, one.leader.time).next().is_none()
     };
     let topics = [OFFSETS].into_iter().chain(ctx.promises.has_transactions.then_some(TRANSACTIONS));
-    topics.filter_map(|topic| ctx.model.coordinator_rollback(topic, seen)).find(is_in_time)
+    topics.filter_map(|topic| ctx.cluster.coordinator_rollback(topic, seen)).find(is_in_time)
 }
 
 /// A case during the rollback of a coordinator's log may have the cause that a lost record of another partition proves.
@@ -34,7 +34,7 @@ pub(super) fn of_coordinator(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Opt
 
 /// The cause of a rollback of the case's own partition, if that rollback can have taken its offset, or the marker of its transaction.
 pub(super) fn of_partition(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<PossibleCause> {
-    let rollback = ctx.model.rollback(case.partition, period_of(case)?)?;
+    let rollback = ctx.cluster.rollback(case.partition, period_of(case)?)?;
     let is_reached = ctx.index.key(case.key?).producers.has_transactions
         || rollback.leader.began_without(case.offset?);
     Some(PossibleCause::new(loss::cause_of(rollback.fate, true).filter(|_| is_reached)?))

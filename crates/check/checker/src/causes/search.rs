@@ -3,15 +3,15 @@
 use super::case::{CaseToExplain, is_about_records};
 use super::proof::PossibleCause;
 use super::{membership, provers, wire};
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach, Reached, Reaches, Subject};
+use crate::context::Context;
 use crate::judgement::judged::Judged;
 use crate::ledger::Spans;
+use crate::reach::{Damage, Reach, Reached, Reaches, Subject};
 use crate::rules::about::About;
 use crate::rules::description::Description;
 use crate::rules::observe::Observations;
-use perjury_history::KeyId;
+use perjury_model::cold::Order;
+use perjury_model::values::KeyId;
 use perjury_report::harm::signature_with_error;
 use std::collections::BTreeMap;
 

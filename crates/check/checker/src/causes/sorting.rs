@@ -7,20 +7,20 @@ use super::proof::Proof;
 use super::reads;
 use super::search::{self, Witness};
 use crate::catalogue::brief::Cause;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::fates::Damaged;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reached, Reaches, Subject};
+use crate::context::Context;
 use crate::judgement::judged::{Judged, Listed, Selection};
 use crate::ledger::Fates;
 use crate::names::{self, cause};
-use crate::observations::Op;
 use crate::phrases::OF_LOSS;
+use crate::reach::{Damage, Reached, Reaches, Subject};
+use perjury_model::brokers::stored::StoredRecord;
+use perjury_model::cold::Order;
+use perjury_model::fates::ledger::Damaged;
+use perjury_model::records::Slot;
+use perjury_model::rows::Op;
+use perjury_model::values::{KeyId, Kind};
 
 use crate::rules::Unit;
-use perjury_history::{KeyId, Kind};
-use perjury_model::stored::StoredRecord;
 use perjury_report::harm::{Harm, signature_without_error};
 use std::collections::{BTreeMap, BTreeSet};
 

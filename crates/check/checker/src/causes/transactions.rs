@@ -4,13 +4,15 @@ use super::case::CaseToExplain;
 use super::chain::{self, did};
 use super::proof::{PossibleCause, Proof};
 use super::rollbacks;
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::names::cause;
-use crate::observations::{Committed, Init, Op, asked_offsets};
-use perjury_history::Kind;
-use perjury_model::transactions::{LateRequest, OpenUntil, Transaction};
+use crate::reach::{Damage, Reach};
+use perjury_model::consumers::observed::Committed;
+use perjury_model::producers::inits::Init;
+use perjury_model::producers::transactions::{LateRequest, OpenUntil, Transaction};
+use perjury_model::rows::{Op, asked_offsets};
+use perjury_model::values::Kind;
 
 pub(super) const LATE_END: &str = "An EndTxn request arrived late, after its own transaction had ended. The coordinator applied it \
                         to the producer's next transaction.";
@@ -23,7 +25,7 @@ pub(super) fn late_request(
 ) -> Option<LateRequest> {
     let row = open_until(ctx, own.row);
     let until = OpenUntil { row, time: ctx.history.time(row) };
-    ctx.transactions().late_request(ctx.model, own, is_commit, until).event()
+    ctx.transactions().late_request(ctx.cluster, own, is_commit, until).event()
 }
 
 /// The case is an offset that only an aborted transaction had tried to commit.
@@ -50,7 +52,7 @@ pub(super) fn aborted_commit(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Opt
 /// All who took the transactional id of the operation in this row.
 pub(super) fn inits<'c>(ctx: &'c Context<'_>, row: usize) -> &'c [Init] {
     let id = ctx.history.settings(row).transactional_id;
-    id.and_then(|id| ctx.observed().inits.get(id)).map_or(&[], Vec::as_slice)
+    id.and_then(|id| ctx.inits.get(id)).map_or(&[], Vec::as_slice)
 }
 
 /// The row until which a transaction may have been open. If its producer gave up on it, that is when the next one took over.
@@ -79,7 +81,7 @@ pub(super) fn late_offsets(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Optio
     let (group, key) = (case.group?, case.partition.to_owned());
     let commits = ctx.observed().commits.get(&(group.to_owned(), key.clone()))?;
     let ended = commits.iter().filter_map(|commit| ctx.history.pair(commit.invoked)).max()?;
-    let mut late = ctx.model.faults.delaying(API);
+    let mut late = ctx.cluster.faults.delaying(API);
     let fault = late.find(|fault| fault.row < ended && Some(ended) < fault.released_in)?;
     let mut chain = case.steps(ctx);
     let done =
@@ -111,7 +113,7 @@ pub(super) fn late_write(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
     }
     let passed = rows().find(|row| wrote(*row, &|at| at > Some(offset))).unwrap_or(usize::MAX);
     let fault = ctx
-        .model
+        .cluster
         .faults
         .delaying(API)
         .rfind(|fault| fault.released_in.is_some_and(|row| row < passed))?;
@@ -139,7 +141,7 @@ pub(super) fn offsets_overwritten(ctx: &Context<'_>, case: &CaseToExplain<'_>) -
     let row = case.promise.filter(|row| ctx.is_ok(*row))?;
     let position = |row: usize| asked_offsets(ctx.history, row)?.of(&key);
     let (own, invoked) = (position(row)?, ctx.invoked(row)?);
-    let mut late = ctx.model.faults.delaying(API);
+    let mut late = ctx.cluster.faults.delaying(API);
     let fault =
         late.find(|fault| Some(invoked) < fault.healed_in && fault.released_in < Some(row))?;
     let answer = ctx.observed().committed.iter().find(|one| one.at.1 == key && one.row > row)?;

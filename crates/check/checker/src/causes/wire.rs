@@ -7,14 +7,14 @@ use super::proof::Proof;
 use crate::catalogue::brief::Cause;
 use crate::catalogue::clients::{CAUSES, THE_CLIENT};
 use crate::catalogue::recovery::{STUCK_CONSUMER, STUCK_GROUP};
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach, Subject};
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::judgement::judged::Judged;
 use crate::names;
-use crate::observations::Op;
-use perjury_history::witness::{Difference, Mismatch};
-use perjury_history::{KeyId, Scalar};
+use crate::reach::{Damage, Reach, Subject};
+use perjury_model::rows::Op;
+use perjury_model::values::witness::{Difference, Mismatch};
+use perjury_model::values::{KeyId, Scalar};
 
 /// What a difference can lead to.
 struct Effects {

@@ -9,15 +9,15 @@ use super::case::CaseToExplain;
 use super::chain::{did, operation, who};
 use super::proof::{PossibleCause, Proof};
 use super::records::slots;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::names::cause;
+use crate::reach::{Damage, Reach};
 use crate::rules::description::Record;
-use perjury_history::KeyId;
 use perjury_model::Answer;
-use perjury_model::log::LeaderEpoch;
+use perjury_model::brokers::replicas::LeaderEpoch;
+use perjury_model::records::Slot;
+use perjury_model::values::KeyId;
 
 /// What one operation sent to one topic-partition.
 struct Sent<'c, 'h> {
@@ -45,7 +45,8 @@ impl<'c, 'h> Sent<'c, 'h> {
         let term = leader(self.ctx, &self.name, offset, self.row)?;
         let from = self.ctx.history.time(self.ctx.invoked(self.row)?)?;
         let to = self.ctx.history.time(self.row)?;
-        (term.time <= from && !self.ctx.model.faults.disturbed(term.node, from, to)).then_some(term)
+        (term.time <= from && !self.ctx.cluster.faults.disturbed(term.node, from, to))
+            .then_some(term)
     }
 
     fn value(&self, slot: Slot) -> String {
@@ -72,7 +73,7 @@ fn leader<'c>(
     offset: i64,
     row: usize,
 ) -> Option<&'c LeaderEpoch> {
-    ctx.model.logs.of(name)?.lasting_writer_of(offset, ctx.history.time(row)?)
+    ctx.cluster.logs.of(name)?.lasting_writer_of(offset, ctx.history.time(row)?)
 }
 
 /// Proves that a missing record, or the batch that it was in, was never written.

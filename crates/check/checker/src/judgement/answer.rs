@@ -1,17 +1,18 @@
 //! The operator's answer: what was lost or duplicated, for how long writes were unavailable, and what would have prevented it.
 
-use crate::cold::Gather;
-use crate::facts::Context;
-use crate::facts::fates::{Damaged, Proof};
-use crate::facts::promises::Promises;
-use crate::facts::retention::Retention;
+use crate::context::Context;
 use crate::ledger::{Answer, Fates};
 use crate::names;
-use crate::observations::FaultPhrases;
 use crate::phrases::{OF_LOSS, duplicated, lost, tone};
 use crate::report::{Judgement, Report};
+use crate::sentences::faults::FaultPhrases;
 use crate::words;
 use perjury_history::Acks;
+use perjury_model::cold::Gather;
+use perjury_model::fates::ledger::Damaged;
+use perjury_model::fates::reads::Proof;
+use perjury_model::retention::Retention;
+use perjury_model::settings::promises::Promises;
 use perjury_report::harm::{self, Harm};
 use std::collections::BTreeSet;
 
@@ -290,7 +291,7 @@ pub(crate) fn outage(ctx: &Context<'_>) -> Option<String> {
     // In whole milliseconds, as the report's figures have it.
     let (key, long) = (ctx.key(worst.key()), words::duration(worst.ns - worst.ns % NS_PER_MS));
     let overlapping = ctx
-        .model
+        .cluster
         .faults
         .timeline()
         .iter()

@@ -14,7 +14,7 @@
 //! What is lost comes from the ledger. A bound is stated only if the fate of every record is known, and if there were enough trials for it
 //! to exclude anything.
 
-use crate::facts::Context;
+use crate::context::Context;
 use crate::ledger::Fates;
 use crate::report::Confidence;
 use crate::words;
@@ -39,7 +39,7 @@ pub(crate) struct Cluster {
 /// there are none.
 pub(crate) fn clusters(ctx: &Context<'_>) -> Vec<Cluster> {
     let around = ctx.around;
-    let witnessed = around.model.faults.timeline().iter().filter(|f| f.witnessed);
+    let witnessed = around.cluster.faults.timeline().iter().filter(|f| f.witnessed);
     let mut ends: Vec<i64> = witnessed.filter_map(|f| around.end_of(f)).collect();
     ends.sort_unstable();
     let mut all = vec![Cluster::default(); ends.len()];

@@ -20,21 +20,21 @@
 //! all, time measurements are omitted. An imported history may lack processes, times or invocations, as in Jepsen's unit tests. A definite
 //! violation still beats unknown, because analyses use the order of rows.
 
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::counts::OkOps;
-use crate::facts::excuse::Need;
-use crate::facts::executions::Opinion;
-use crate::facts::index::Slot;
-use crate::facts::losses;
-use crate::facts::survey::Survey;
+use crate::context::Context;
+use crate::figures::counts::OkOps;
+use crate::figures::survey::Survey;
 use crate::names;
-use crate::observations::{FaultTimeline, Recording, is_used, reads_count, writes_count};
 use crate::options::{Contract, Options};
-use crate::par::attempt;
 use crate::report::{Coverage, ReasonDetail};
 use crate::words;
-use perjury_history::{KeyId, Kind, Problem, ProblemKind, wellformed};
+use perjury_history::{KeyId, Kind, Problem, ProblemKind};
+use perjury_model::cold::Order;
+use perjury_model::excuses::excuse::Need;
+use perjury_model::executions::search::Opinion;
+use perjury_model::fates::losses;
+use perjury_model::par::attempt;
+use perjury_model::records::Slot;
+use perjury_model::rows::{FaultTimeline, Op, Recording, is_used};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many writes must be acknowledged during witnessed faults or shortly before.
@@ -87,12 +87,12 @@ pub(crate) fn gate(
 ) -> CoverageCheck {
     let native = history.is_run();
     let ok = survey.ok;
-    let witnessed = around.model.faults.timeline().iter().filter(|f| f.witnessed);
-    let tests = around.model.faults.tests(survey.period());
+    let witnessed = around.cluster.faults.timeline().iter().filter(|f| f.witnessed);
+    let tests = around.cluster.faults.tests(survey.period());
     let mut gate = CoverageCheck {
         coverage: Coverage {
             faults_asked: history.asked_faults(),
-            faults_injected: around.model.faults.timeline().len() as u64,
+            faults_injected: around.cluster.faults.timeline().len() as u64,
             faults_witnessed: witnessed.count() as u64,
             leader_kills: tests.filter(|f| f.killed_leader()).count() as u64,
             ok_sends_during_faults: ok.sends_during,
@@ -112,7 +112,7 @@ pub(crate) fn gate(
     names(history, &mut gate);
     gate.notes.extend(
         around
-            .model
+            .cluster
             .faults
             .first_opaque()
             .filter(|_| kafka)
@@ -189,7 +189,7 @@ fn whole(history: &Recording<'_>, around: &FaultTimeline, gate: &mut CoverageChe
         gate.reason("unknown-function", message);
     }
     // Only the log of a producer has the times of sends.
-    let mut sends = history.rows_of(writes_count);
+    let mut sends = history.rows_of_ops(Op::writes);
     if !history.printed.dumps.is_empty() && sends.any(|row| history.time(row).is_none()) {
         let note = "The committed records of a dump count as acknowledged. Only a producer's log shows what was lost before the dump.";
         gate.notes.push(note.into());
@@ -207,7 +207,7 @@ fn whole(history: &Recording<'_>, around: &FaultTimeline, gate: &mut CoverageChe
             "This history was shrunk to show one anomaly: it says nothing about any other.";
         gate.reason("part-of-a-history", message);
     }
-    if history.torn {
+    if history.is_torn() {
         gate.reason(
             "torn-history",
             "The last line is torn, as after a crash of the recorder: operations may be missing.",
@@ -256,7 +256,7 @@ fn names(history: &Recording<'_>, gate: &mut CoverageCheck) {
 
 /// Is the history well-formed?
 fn shape(history: &Recording<'_>, native: bool, gate: &mut CoverageCheck) {
-    let mut problems = wellformed::check(history);
+    let mut problems = history.problems();
     let reversed =
         |p: &Problem| matches!(p.kind, ProblemKind::ReversedTime | ProblemKind::ClockNoise);
     gate.time_reversed = problems.iter().any(reversed);
@@ -363,9 +363,8 @@ fn unread(ctx: &Context<'_>) -> Vec<(KeyId, String)> {
         return behind;
     }
     let mut highest = vec![i64::MIN; ctx.index.keys_len()];
-    let is_read = |row: &usize| {
-        ctx.is_ok(*row) && ctx.index.is_data(*row) && reads_count(ctx.history.f(*row))
-    };
+    let is_read =
+        |row: &usize| ctx.is_ok(*row) && ctx.index.is_data(*row) && ctx.history.op(*row).reads();
     let reads = (read.begin + 1..ctx.history.len()).filter(is_read);
     for group in reads.flat_map(|row| ctx.history.polled(row)) {
         let highest = &mut highest[group.key.index()];
@@ -439,7 +438,7 @@ fn count_before_starts(ctx: &Context<'_>) -> u64 {
     if !is_asked || ctx.history.is_run() {
         return 0;
     }
-    let doubtful = losses::before_starts(ctx);
+    let doubtful = losses::before_starts(ctx, ctx.lost());
     let opinions = ctx.opinions(doubtful.iter().map(|(id, _)| *id).collect());
     let is_legal = |id| matches!(opinions.get(id), Some(Opinion::Explained { ruling, .. }) if ruling.need.is_none());
     doubtful.iter().filter(|(id, _)| !is_legal(id)).map(|(_, count)| count).sum()
@@ -472,7 +471,7 @@ fn faults_took_effect(
     gate: &mut CoverageCheck,
 ) {
     let (asked, ok) = (history.asked_faults(), survey.ok);
-    let tested = BTreeSet::from_iter(around.model.faults.tests(survey.period()).map(|f| &f.f));
+    let tested = BTreeSet::from_iter(around.cluster.faults.tests(survey.period()).map(|f| &f.f));
     if tested.is_empty() && gate.coverage.faults_witnessed > 0 {
         gate.reason(
             "no-fault-witnessed",
@@ -492,11 +491,11 @@ fn faults_took_effect(
     }
     if gate.coverage.faults_witnessed == 0 {
         let tried = words::counted_or_none(
-            around.model.faults.timeline().len() as u64,
+            around.cluster.faults.timeline().len() as u64,
             "was tried",
             "were tried",
         );
-        let why = around.model.faults.timeline().iter().find_map(|f| f.why.as_deref());
+        let why = around.cluster.faults.timeline().iter().find_map(|f| f.why.as_deref());
         let why = why.map_or_else(String::new, |w| format!(" The first witness reported: {w}."));
         gate.reason(
             "no-fault-witnessed",

@@ -4,13 +4,13 @@ use super::answer::Allowances;
 use crate::catalogue::{Entry, Rules, clients};
 use crate::ledger::Fates;
 use crate::names;
-use crate::observations::FaultTimeline;
 use crate::phrases::{
     broken_clause, configuration, counted, counted_together, is_about_loss, lost, place, proved,
     qualified, told, unknown_headline,
 };
 use crate::report::{Report, Verdict};
 use crate::words;
+use perjury_model::rows::FaultTimeline;
 use perjury_report::harm::{self, Harm, Part};
 use perjury_report::tested::TESTED;
 

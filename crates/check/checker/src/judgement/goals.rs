@@ -1,12 +1,11 @@
 //! Checks the goals of a named plan against the history.
 
-use crate::facts::availability::ms;
 use crate::names;
 use crate::report::{FaultReport, Goal, Report};
 use crate::words;
-use perjury_history::FaultType;
 use perjury_history::note::{ClusterNote, Observation, RunNote};
-use perjury_history::{History, Note};
+use perjury_history::{FaultType, History, Note};
+use perjury_model::recovery::elections::ms;
 
 /// The goals that the history's note `goals` names, with what was measured; none without such a note.
 pub(crate) fn measure(history: &History, report: &Report) -> Vec<Goal> {

@@ -1,13 +1,13 @@
 //! What the ruling on a case depends on. Many cases have the same grounds, and are judged together.
 
-use crate::facts::Context;
-use crate::facts::excuse::Excuse;
-use crate::facts::risks::Rows;
-use crate::facts::terms::Terms;
+use crate::context::Context;
 use crate::rules::cases::Case;
 use crate::rules::kept::Cases;
 use crate::rules::{Clock, Confirmation, Rule};
 use perjury_history::KeyId;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::logs::terms::Terms;
+use perjury_model::settings::risks::Rows;
 use rustc_hash::FxHashMap;
 
 /// All that the judge needs to know of a case.

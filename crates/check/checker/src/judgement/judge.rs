@@ -3,17 +3,17 @@
 use super::contract::Judge;
 use super::grounds::{AllGrounds, Grounds};
 use super::judged::Judged;
-use crate::facts::Context;
-use crate::facts::excuse::{Excuse, Ruling};
-use crate::facts::executions::{self, Opinion, Unsearched};
-use crate::facts::promises::Promises;
-use crate::facts::terms::Terms;
+use crate::context::Context;
 use crate::options::Contract;
-use crate::par;
 use crate::report::Judgement::{Unspecified, Violation};
 use crate::rules::kept::Cases;
 use crate::rules::{Contents, Rule, impossible_answer};
 use perjury_history::{Claim, KeyId};
+use perjury_model::excuses::excuse::{Excuse, Ruling};
+use perjury_model::executions::search::{Opinion, Unsearched};
+use perjury_model::logs::terms::Terms;
+use perjury_model::par;
+use perjury_model::settings::promises::Promises;
 use std::collections::BTreeMap;
 
 const APART: &str =
@@ -120,13 +120,15 @@ pub(crate) fn of_search<'c>(ctx: &Context<'_>, rule: Rule, cases: Cases<'c>) -> 
 
 /// Whether the specification is to be asked about the topic-partitions in which the rules find nothing.
 fn asks_specification(ctx: &Context<'_>) -> bool {
-    executions::is_asked(ctx.options) && is_exercised(ctx, &impossible_answer::RULE)
+    ctx.options.asks_for_search() && is_exercised(ctx, &impossible_answer::RULE)
 }
 
 fn is_exercised(ctx: &Context<'_>, rule: &Rule) -> bool {
     (rule.is_exercised)(&Contents {
         history: ctx.history,
         observed: ctx.observed(),
+        ends: &ctx.ends,
+        deletions: &ctx.deletions,
         config: &ctx.promises.config,
         around: ctx.around,
     })

@@ -1,10 +1,7 @@
 //! The judged cases of one anomaly, and selections from them: exact counts, and the cases that tell most.
 
 use super::grounds::{AllGrounds, Grounds};
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::{Need, Ruling};
-use crate::facts::executions::Unsearched;
+use crate::context::Context;
 use crate::ledger::{Place, Spans};
 use crate::phrases::ranked;
 use crate::report::{Judgement, Owner};
@@ -12,6 +9,9 @@ use crate::rules::Rule;
 use crate::rules::description::Description;
 use crate::rules::kept::Cases;
 use perjury_history::KeyId;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::{Need, Ruling};
+use perjury_model::executions::search::Unsearched;
 use std::collections::{BTreeMap, BinaryHeap};
 
 /// What a case means for the verdict, the worst first.

@@ -3,13 +3,13 @@
 use super::coverage::CoverageCheck;
 use super::judged::Judged;
 use crate::catalogue::{Clause, Entry};
-use crate::facts::Context;
-use crate::facts::excuse::Need;
-use crate::observations::Recording;
+use crate::context::Context;
 use crate::report::ClaimReport;
 use crate::rules::Clock;
 use crate::words;
 use perjury_history::Claim;
+use perjury_model::excuses::excuse::Need;
+use perjury_model::rows::Recording;
 
 impl CoverageCheck {
     /// Adds the reason that the verdict waits for this.
@@ -107,8 +107,8 @@ pub(super) fn opaque_note(history: &Recording<'_>, row: usize) -> String {
 
 /// Why the verdict is unknown if only a fault of an unknown name explains a case. Ask after all rules.
 pub(crate) fn opaque_fault(ctx: &Context<'_>) -> Option<String> {
-    let row = ctx.model.faults.first_opaque()?;
-    ctx.model.faults.has_rested_on_opaque().then(|| {
+    let row = ctx.cluster.faults.first_opaque()?;
+    ctx.cluster.faults.has_rested_on_opaque().then(|| {
         format!(
             "A case is legal only if the fault `{}` (event {}) stopped or cut off a broker, and that name is not known. Record faults \
              under names such as `kill`, `pause` and `partition`.",

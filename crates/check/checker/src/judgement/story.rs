@@ -130,7 +130,7 @@ impl SummaryWriter<'_> {
                 &format!("; {}", perjury_report::watched::headline(&report.availability.faults));
         } else if coverage.faults_injected > 0 {
             let mut kinds: Vec<String> =
-                self.around.model.faults.timeline().iter().map(|f| f.f.clone()).collect();
+                self.around.cluster.faults.timeline().iter().map(|f| f.f.clone()).collect();
             kinds.sort_unstable();
             kinds.dedup();
             text.push_str(&format!(
@@ -143,7 +143,7 @@ impl SummaryWriter<'_> {
         }
         text.push('.');
         let ops =
-            self.around.model.faults.timeline().iter().take(8).map(|f| f.row as u64).collect();
+            self.around.cluster.faults.timeline().iter().take(8).map(|f| f.row as u64).collect();
         Sentence { text, ops }
     }
 

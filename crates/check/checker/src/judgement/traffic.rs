@@ -1,7 +1,7 @@
 //! Notes on what the first contact and the proxy saw that is no violation.
 
-use crate::observations::Witnessed;
 use crate::words;
+use perjury_model::rows::Witnessed;
 use std::collections::BTreeSet;
 
 /// A note for each thing that the run did without, one for the harmless oddities of responses, and one for the clients that hung.

@@ -1,10 +1,10 @@
 //! Whether the values of a history identify its records.
 
 use super::coverage::CoverageCheck;
-use crate::facts::Context;
-use crate::facts::overall::{first_repeated, first_retyped};
+use crate::context::Context;
 use crate::options::Contract;
 use perjury_history::Claim;
+use perjury_model::records::{first_repeated, first_retyped};
 
 /// Whether sends and polls write their values alike. Otherwise every record would seem lost, and another one read in its place.
 pub(crate) fn are_comparable(ctx: &Context<'_>, coverage: &mut CoverageCheck) -> bool {

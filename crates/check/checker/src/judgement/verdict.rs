@@ -6,15 +6,15 @@ use super::judge::{self, Judgements};
 use super::judged::Judged;
 use super::{answer, open, values};
 use crate::catalogue;
-use crate::facts::Context;
-use crate::facts::excuse::Need;
-use crate::facts::executions::Unsearched;
-use crate::facts::recovery;
+use crate::context::Context;
 use crate::report::{Judgement, Report, RuleReport, Verdict};
 use crate::rules::cycles::Cycles;
 use crate::rules::impossible_answer;
+use crate::sentences::stalls;
 use crate::{names, words};
 use perjury_history::KeyId;
+use perjury_model::excuses::excuse::Need;
+use perjury_model::executions::search::Unsearched;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The anomalies that the report will have, the verdict of each analysis, and what keeps the history from being valid.
@@ -67,13 +67,12 @@ impl<'c> Outcome<'c> {
         values::note_repeated(ctx, coverage);
         if ctx.history.has_deliveries()
             && let Some((told, open)) =
-                coverage.guarded("share-group", || crate::facts::sharing::account(ctx))
+                coverage.guarded("share-group", || crate::sentences::share_groups::account(ctx))
         {
             coverage.notes.insert(0, told);
             open.into_iter().for_each(|why| coverage.reason(names::FINAL_READ_INCOMPLETE, why));
         }
-        let stalled =
-            coverage.guarded("recovery", || recovery::open_question(ctx, hangs)).flatten();
+        let stalled = coverage.guarded("recovery", || stalls::open_question(ctx, hangs)).flatten();
         let unread = coverage.guarded("final-reads", || coverage::whole_reads(ctx)).flatten();
         unread.into_iter().for_each(|why| coverage.reason(names::FINAL_READ_INCOMPLETE, why));
         stalled.into_iter().for_each(|why| coverage.reason("recovery-not-shown", why));

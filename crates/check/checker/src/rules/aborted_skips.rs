@@ -5,12 +5,12 @@
 //! log may have lost or removed that record. The walk misses this, since the sends of failed operations are not in the version order.
 
 use super::{Case, Cases, Description, Tally};
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::observations::{Recorder, moves, reads_count, writes_count};
+use crate::context::Context;
 use crate::options::Contract;
 use crate::words::capital;
-use perjury_history::{F, IsolationLevel, KeyId, Kind};
+use perjury_model::records::Slot;
+use perjury_model::rows::{Op, Recorder, moves};
+use perjury_model::values::{IsolationLevel, KeyId, Kind};
 use std::collections::BTreeMap;
 
 /// The acknowledged records of failed transactions, by topic-partition and offset, each with its transaction's row.
@@ -23,10 +23,9 @@ fn aborted(ctx: &Context<'_>) -> BTreeMap<(KeyId, i64), (Slot, usize)> {
     if !applies {
         return all;
     }
-    let failed =
-        ctx.history.client_rows(writes_count, |kind| matches!(kind, Kind::Fail | Kind::Info));
+    let failed = ctx.history.client_ops(Op::writes, |kind| matches!(kind, Kind::Fail | Kind::Info));
     let stays = |row: &usize| {
-        ctx.promises.atomic(ctx.history.f(*row))
+        ctx.promises.atomic(ctx.history.op(*row))
             && ctx.promises.durable(ctx.acks(*row))
             && !ctx.index.must_have_committed(*row)
     };
@@ -45,14 +44,15 @@ pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     }
     let history = ctx.history;
     // In Perjury's transactional workloads, consumers outside of transactions use read_committed whatever the header says.
-    let has_level = |row: usize| history.recorder != Recorder::Perjury || *history.f(row) == F::Txn;
+    let has_level =
+        |row: usize| history.recorder != Recorder::Perjury || history.op(row) == Op::Txn;
     let sees_all = |row: &usize| {
         has_level(*row)
             && ctx.promises.isolation(history, *row) == Some(IsolationLevel::ReadUncommitted)
             && moves(history, *row).is_empty()
     };
     let mut tally = Tally::new();
-    for row in history.client_rows(reads_count, |kind| kind == Kind::Ok).filter(sees_all) {
+    for row in history.client_ops(Op::reads, |kind| kind == Kind::Ok).filter(sees_all) {
         for group in history.polled(row).filter(|group| group.consecutive_from().is_none()) {
             let (id, key) = (group.key, ctx.index.key(group.key));
             for next in 1..group.len() {

@@ -1,6 +1,6 @@
 //! Which records a case is about, and what it harmed.
 
-use crate::facts::index::Slot;
+use perjury_model::records::Slot;
 use rustc_hash::FxBuildHasher;
 use std::hash::{BuildHasher, Hash};
 

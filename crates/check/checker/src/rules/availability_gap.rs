@@ -7,13 +7,12 @@
 use super::durations::ns;
 use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
-use crate::facts::Context;
-use crate::facts::availability::ms;
-use crate::facts::outages::Outage;
-use crate::observations::ends_producer;
+use crate::context::Context;
 use crate::words::{self, duration};
-use perjury_history::F;
-use perjury_model::faults::Fault;
+use perjury_model::brokers::faults::Fault;
+use perjury_model::producers::outages::Outage;
+use perjury_model::recovery::elections::ms;
+use perjury_model::rows::{Op, ends_producer};
 use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
@@ -34,7 +33,7 @@ pub(super) const RULE: Rule = Rule {
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (outages, limit) = (ctx.outages(), ns(ctx.promises.budgets.gap_ms.unwrap_or(30_000)));
     let of_faults =
-        ctx.model.faults.timeline().iter().map(|fault| (Some(fault), outages.during(fault)));
+        ctx.cluster.faults.timeline().iter().map(|fault| (Some(fault), outages.during(fault)));
     let (mut tally, mut counted) = (Tally::new(), BTreeSet::new());
     for (fault, outage) in of_faults.chain([(None, outages.worst())]) {
         if let Some(outage) =
@@ -79,10 +78,10 @@ fn sentence(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> String 
 
 /// The first send that ended its producer between a fault and the next one: the row of its completion, and the error.
 fn ended_producer<'a>(ctx: &Context<'a>, fault: u64) -> Option<(usize, &'a str)> {
-    let first = ctx.model.faults.with_id(fault)?.row;
-    let next = ctx.model.faults.next_after(first).map_or(ctx.history.len(), |next| next.row);
+    let first = ctx.cluster.faults.with_id(fault)?.row;
+    let next = ctx.cluster.faults.next_after(first).map_or(ctx.history.len(), |next| next.row);
     (first..next).find_map(|row| {
-        let is_send = matches!(ctx.history.f(row), F::Send | F::Txn) && ctx.index.is_data(row);
+        let is_send = matches!(ctx.history.op(row), Op::Send | Op::Txn) && ctx.index.is_data(row);
         let error = ctx.history.error(row).filter(|_| is_send)?;
         ends_producer(error).then_some((row, error.code.as_str()))
     })

@@ -9,11 +9,11 @@ use super::{
     Since, Tally,
 };
 use crate::catalogue::brokers;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
+use crate::context::Context;
 use crate::words;
-use perjury_model::brokers::Crash;
+use perjury_model::brokers::processes::Crash;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::BROKER_CRASH,
@@ -34,7 +34,7 @@ const BAD_DISK: &str = "Its disk was full or damaged by a fault, and a broker sh
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
-    for crash in ctx.model.brokers.crashes().iter().filter(|_| !ctx.around.is_watch) {
+    for crash in ctx.cluster.brokers.crashes().iter().filter(|_| !ctx.around.is_watch) {
         let excuse = crash.bad_disk.map(|row| Excuse::unspecified(BAD_DISK, Event::Fault(row)));
         tally.add(Case::new(crash.row, None, &[crash.row]).excuse(excuse), crash);
     }

@@ -8,8 +8,8 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::brokers;
-use crate::facts::Context;
-use perjury_model::brokers::Exception;
+use crate::context::Context;
+use perjury_model::brokers::processes::Exception;
 use std::collections::BTreeSet;
 
 pub(crate) const RULE: Rule = Rule {
@@ -29,7 +29,7 @@ pub(crate) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (mut tally, mut seen) = (Tally::new(), BTreeSet::new());
-    for one in ctx.model.brokers.exceptions() {
+    for one in ctx.cluster.brokers.exceptions() {
         let is_repeated = !seen.insert(signature(one));
         tally.add(Case::new(one.row, None, &[one.row]).weight(is_repeated.into()), one);
     }

@@ -1,12 +1,12 @@
 //! A case as a detector hands it in: all that it takes to judge it, and to sort it into a finding.
 
 use super::about::{About, Unit};
-use crate::facts::Context;
-use crate::facts::elections::Reach;
-use crate::facts::excuse::Excuse;
-use crate::facts::reach::Damage;
-use crate::facts::risks::Rows;
-use perjury_history::KeyId;
+use crate::context::Context;
+use crate::reach::Damage;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::logs::elections::Reach;
+use perjury_model::settings::risks::Rows;
+use perjury_model::values::KeyId;
 
 /// One occurrence of an anomaly.
 #[derive(Debug, Clone, Copy)]

@@ -7,7 +7,7 @@
 
 use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::clients;
-use crate::facts::Context;
+use crate::context::Context;
 use perjury_report::catalogue::published::LIBRDKAFKA;
 
 pub(super) const RULE: Rule = Rule {

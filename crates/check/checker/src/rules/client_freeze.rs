@@ -6,7 +6,7 @@
 
 use super::{Case, Cases, Description, Rule, Tally, client_crash};
 use crate::catalogue::clients;
-use crate::facts::Context;
+use crate::context::Context;
 
 pub(super) const RULE: Rule = Rule { entry: &clients::CLIENT_FREEZE, detect, ..client_crash::RULE };
 

@@ -16,12 +16,13 @@ use super::{
     Since, Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::excuse::Excuse;
-use crate::facts::expiry::{expired, may_commit_a_seek, unknown_members};
-use crate::facts::suspicions::commits::low_answer;
-use crate::observations::{Committed, Op};
-use perjury_history::SubVia;
+use crate::context::Context;
+use perjury_model::consumers::expiry::{expired, may_commit_a_seek, unknown_members};
+use perjury_model::consumers::low_offsets::low_answer;
+use perjury_model::consumers::observed::Committed;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::rows::Op;
+use perjury_model::values::SubVia;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {

@@ -8,8 +8,8 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::files;
-use crate::facts::Context;
-use perjury_history::printed::{HiddenRead, Remark};
+use crate::context::Context;
+use perjury_model::values::printed::{HiddenRead, Remark};
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::CONTROL_RECORD_READ,

@@ -13,10 +13,10 @@ use super::{
     Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::observations::{Field, RecordKey, reads_count};
-use perjury_history::{KeyId, RecordsRef};
+use crate::context::Context;
+use perjury_model::records::Slot;
+use perjury_model::rows::{Field, RecordKey};
+use perjury_model::values::{KeyId, RecordsRef};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
@@ -40,7 +40,7 @@ type Details<'a> = (usize, KeyId, Slot, Option<i64>, &'a str);
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
     if ctx.history.record_metas().any(|meta| meta.corrupt.is_some()) {
-        for i in ctx.index.data_completions().filter(|i| reads_count(ctx.history.f(*i))) {
+        for i in ctx.index.data_completions().filter(|i| ctx.history.op(*i).reads()) {
             ctx.history.polled(i).for_each(|group| look(ctx, i, group, &mut tally));
         }
     }

@@ -13,17 +13,17 @@
 //!
 //! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
+use super::dependencies;
 use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Rule,
     Since, Tally,
 };
 use crate::catalogue::{self, Clause, Entry};
-use crate::facts::Context;
-use crate::facts::dependencies;
-use crate::facts::suspicions::edges::Doubts;
+use crate::context::Context;
 use crate::names;
 use crate::options::Contract;
 use perjury_linear::Budget;
+use perjury_model::records::Doubts;
 use std::collections::BTreeMap;
 
 pub(super) fn rule(entry: &'static Entry) -> Rule {

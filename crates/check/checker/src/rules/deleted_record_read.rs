@@ -17,14 +17,14 @@ use super::{
     Tally,
 };
 use crate::catalogue::durability;
-use crate::cold::Gather;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::suspicions::ends::former_leader;
-use crate::facts::suspicions::outside::{deleted_read, undone};
-use crate::observations::{Deletion, seeks, unsettles};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::{F, KeyId, Process};
+use perjury_model::cold::Gather;
+use perjury_model::logs::short_logs::former_leader;
+use perjury_model::logs::undone_deletions::{deleted_read, undone};
+use perjury_model::records::Slot;
+use perjury_model::rows::{Deletion, Op, seeks, unsettles};
+use perjury_model::values::{KeyId, Process};
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -38,7 +38,7 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Deletion],
-    is_exercised: |has| !has.observed.deletions.is_empty(),
+    is_exercised: |has| !has.deletions.is_empty(),
     definite: None,
 };
 
@@ -50,7 +50,7 @@ struct Deleted(Vec<(usize, (usize, i64))>);
 impl Deleted {
     fn all<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Deleted> {
         let mut all: BTreeMap<&str, Deleted> = BTreeMap::new();
-        for Deletion { key, below, ended, .. } in &ctx.observed().deletions {
+        for Deletion { key, below, ended, .. } in &ctx.deletions {
             let Some(own) = ended.zip(*below) else { continue };
             let Deleted(before) = all.entry(key).or_default();
             let further = before.last().map(|(_, most)| *most).filter(|most| most.1 > own.1);
@@ -70,9 +70,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 
 /// Answers that put the beginning of a log below a deletion.
 fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (observed, deleted) = (ctx.observed(), Deleted::all(ctx));
+    let deleted = Deleted::all(ctx);
     let mut tally = Tally::new();
-    for ends in &observed.ends {
+    for ends in &ctx.ends {
         let highest =
             deleted.get(ends.key.as_str()).and_then(|all| all.furthest_before(ends.invoked));
         let (Some(beginning), Some((deletion, below))) = (ends.beginning, highest) else {
@@ -139,12 +139,12 @@ fn read<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         if !ctx.is_ok(row) {
             continue;
         }
-        match ctx.history.f(row) {
-            F::Assign | F::Subscribe => moved.entry(process).or_default().assign(ctx, row),
+        match ctx.history.op(row) {
+            Op::Assign | Op::Subscribe => moved.entry(process).or_default().assign(ctx, row),
             _ if unsettles(ctx.history.op(row), None) => {
                 moved.entry(process).or_default().keys.clear()
             }
-            F::Poll | F::Txn => {
+            Op::Poll | Op::Txn => {
                 let Some(held) = moved.get(&process) else { continue };
                 // One case for each deletion that a poll went below.
                 let mut found: BTreeMap<(KeyId, (usize, i64)), (Slot, i64)> = BTreeMap::new();

@@ -1,10 +1,10 @@
 //! What a rule states about one of its cases: its record, the roles of its operations, and its particulars. Provers, diagrams, shrinking
 //! and the live check work on this, and the report's example is written from it.
 
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use perjury_history::{KeyId, Scalar};
-use perjury_model::faults::{Fault, Nearby};
+use crate::context::Context;
+use perjury_model::brokers::faults::{Fault, Nearby};
+use perjury_model::records::Slot;
+use perjury_model::values::{KeyId, Scalar};
 use perjury_objects::graph::Step;
 
 /// How a consumer's complaint begins if a record is intact, but belongs to another topic-partition.
@@ -228,7 +228,7 @@ impl Description {
     pub(super) fn fault_over(self, ctx: &Context<'_>, rows: &[usize]) -> Self {
         let time = rows.first().and_then(|row| ctx.history.time(*row));
         let until = rows.iter().max().and_then(|row| ctx.history.time(*row));
-        self.near(time.zip(until).and_then(|(time, until)| ctx.model.faults.around(time, until)))
+        self.near(time.zip(until).and_then(|(time, until)| ctx.cluster.faults.around(time, until)))
     }
 
     /// With the fault whose start is nearest to a moment, for damage that a fault does. A fault that began after the damage was
@@ -240,7 +240,7 @@ impl Description {
         visible: Option<i64>,
     ) -> Self {
         let until = visible.unwrap_or(i64::MAX);
-        self.near(time.and_then(|time| ctx.model.faults.beginning_near(time, until)))
+        self.near(time.and_then(|time| ctx.cluster.faults.beginning_near(time, until)))
     }
 
     fn near(self, found: Option<Nearby<'_>>) -> Self {

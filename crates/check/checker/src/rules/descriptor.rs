@@ -3,13 +3,14 @@
 use super::cases::Case;
 use super::kept::Cases;
 use crate::catalogue::Entry;
-use crate::facts::Context;
-use crate::facts::premises::Premise;
-use crate::facts::reach::Damage;
-use crate::facts::terms::Since;
-use crate::observations::{Observed, Recording};
-use perjury_history::printed::{Batch, Remark};
-use perjury_history::{Claim, Configuration};
+use crate::context::Context;
+use crate::reach::Damage;
+use perjury_model::consumers::observed::Observed;
+use perjury_model::logs::terms::Since;
+use perjury_model::records::Premise;
+use perjury_model::rows::Recording;
+use perjury_model::values::printed::{Batch, Remark};
+use perjury_model::values::{Claim, Configuration};
 use perjury_report::promise::Promise;
 
 /// The rule of one anomaly.
@@ -96,8 +97,10 @@ pub(crate) enum Confirmation {
 pub(crate) struct Contents<'a> {
     pub(crate) history: &'a Recording<'a>,
     pub(crate) observed: &'a Observed,
+    pub(crate) ends: &'a [perjury_model::rows::Ends],
+    pub(crate) deletions: &'a [perjury_model::rows::Deletion],
     pub(crate) config: &'a Configuration,
-    pub(crate) around: &'a crate::observations::FaultTimeline,
+    pub(crate) around: &'a perjury_model::rows::FaultTimeline,
 }
 
 impl Contents<'_> {

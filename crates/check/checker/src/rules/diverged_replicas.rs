@@ -10,9 +10,9 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::files;
-use crate::facts::Context;
-use crate::observations::Dump;
-use perjury_history::printed::Batch;
+use crate::context::Context;
+use perjury_model::rows::Dump;
+use perjury_model::values::printed::Batch;
 use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {

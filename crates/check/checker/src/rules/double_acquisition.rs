@@ -8,8 +8,8 @@
 use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
-use crate::facts::Context;
-use crate::facts::sharing::{self, Shared};
+use crate::context::Context;
+use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
 use perjury_spec::share::Breach;
 
@@ -30,7 +30,7 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
-    for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
+    for (Shared { key, offset, sent, .. }, breach, excuse) in share_groups::breaches(ctx) {
         let Breach::HeldTwice(first, second) = breach else { continue };
         let rows = [sent, first.row, second.row];
         tally.add(

@@ -14,10 +14,10 @@ use super::{
     Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::expiry::was_removed;
-use crate::observations::{Op, Recorder, moves, unsettles};
-use perjury_model::groups::Assignment;
+use crate::context::Context;
+use perjury_model::consumers::expiry::was_removed;
+use perjury_model::consumers::ownership::Assignment;
+use perjury_model::rows::{Op, Recorder, moves, unsettles};
 use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {

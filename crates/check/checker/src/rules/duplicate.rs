@@ -14,16 +14,14 @@ use super::{
     Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::{Excuse, Lookalike};
-use crate::facts::index::{KeyIndex, Slot};
-use crate::facts::premises::OF_COPIES;
-use crate::facts::suspicions::writes;
-use crate::observations::{Recorder, is_renamed, writes_count};
+use crate::context::Context;
 use crate::words;
-use perjury_history::Claim;
-use perjury_history::{KeyId, MopRef};
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::{Excuse, Lookalike};
+use perjury_model::producers::excuses;
+use perjury_model::records::{KeyIndex, OF_COPIES, Slot};
+use perjury_model::rows::{Op, Recorder, is_renamed};
+use perjury_model::values::{Claim, KeyId, MopRef};
 use rustc_hash::FxHashMap;
 use std::cell::LazyCell;
 
@@ -79,7 +77,7 @@ fn sends(ctx: &Context<'_>) -> FxHashMap<(KeyId, Slot), Vec<usize>> {
     if all.is_empty() {
         return all;
     }
-    for row in history.client_rows(writes_count, |_| true) {
+    for row in history.client_ops(Op::writes, |_| true) {
         let other = history.pair(row).unwrap_or(row);
         if other < row {
             continue;
@@ -115,7 +113,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         for slot in key.duplicated() {
             let sender = key.writer(slot).or(key.open_writer(slot));
             let row = sender.or(key.first_read(slot));
-            let excuse = sender.and_then(|row| writes::copy(ctx, row));
+            let excuse = sender.and_then(|row| excuses::copy(ctx, row));
             // What explains a sequence number in a dump explains the copies from there on.
             let excuse = excuse.or_else(|| {
                 let (name, last) = (ctx.key(id), key.offset_at(key.first_and_last(slot)?.1));

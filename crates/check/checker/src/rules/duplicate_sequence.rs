@@ -9,11 +9,11 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::files;
-use crate::facts::Context;
-use crate::facts::excuse::Excuse;
-use crate::facts::suspicions::writes::repetition;
-use perjury_history::Claim;
-use perjury_history::printed::Batch;
+use crate::context::Context;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::excuses::writes::repetition;
+use perjury_model::values::Claim;
+use perjury_model::values::printed::Batch;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 

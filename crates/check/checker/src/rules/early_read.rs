@@ -19,12 +19,12 @@ use super::{
     Since, Tally,
 };
 use crate::catalogue::log;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Sign, Slot};
-use crate::facts::suspicions::ends::former_leader;
-use crate::observations::{Field, LAST_STABLE};
-use perjury_history::{IsolationLevel, KeyId, Process};
+use crate::context::Context;
+use perjury_model::cold::Order;
+use perjury_model::logs::short_logs::former_leader;
+use perjury_model::records::{KeyIndex, Sign, Slot};
+use perjury_model::rows::{Field, LAST_STABLE};
+use perjury_model::values::{IsolationLevel, KeyId, Process};
 use rustc_hash::FxHashMap;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -148,7 +148,7 @@ fn behind_open(reads: &Reads<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<D
 /// Values that were read at or above a last stable offset that was reported afterwards; the first for each answer.
 fn above_stable(reads: &Reads<'_>, tally: &mut Tally<Details>) {
     let ctx = reads.ctx;
-    let mut asked: Vec<_> = ctx.observed().ends.iter().collect();
+    let mut asked: Vec<_> = ctx.ends.iter().collect();
     asked.order_by_key(|e| e.invoked);
     let mut reached: BTreeMap<KeyId, Reached> = BTreeMap::new();
     for ends in asked {

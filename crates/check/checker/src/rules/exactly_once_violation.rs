@@ -23,12 +23,12 @@ use super::{
     Since, Tally, Unit, digest, missing_outputs,
 };
 use crate::catalogue::transactions;
-use crate::facts::Context;
-use crate::facts::expiry::{expired, is_moved};
-use crate::facts::index::{Sign, Slot};
-use crate::facts::trace::outcome;
-use crate::observations::{Offsets, asked_offsets};
-use perjury_history::{IsolationLevel, KeyId, Kind, Scalar};
+use crate::context::Context;
+use perjury_model::consumers::expiry::{expired, is_moved};
+use perjury_model::executions::traces::outcome;
+use perjury_model::records::{Sign, Slot};
+use perjury_model::rows::{Offsets, asked_offsets};
+use perjury_model::values::{IsolationLevel, KeyId, Kind, Scalar};
 use perjury_spec::trace::Outcome;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -161,8 +161,9 @@ fn exposed(ctx: &Context<'_>) -> Received {
         for slot in key.slots_with(Sign::Refused).filter(|slot| !key.was_sent_again(*slot)) {
             let level =
                 key.first_read(slot).and_then(|read| ctx.promises.isolation(ctx.history, read));
-            let is_aborted =
-                |row| outcome(ctx, row) == Outcome::Fail && ctx.promises.atomic(ctx.history.f(row));
+            let is_aborted = |row| {
+                outcome(ctx, row) == Outcome::Fail && ctx.promises.atomic(ctx.history.op(row))
+            };
             if level == Some(IsolationLevel::ReadCommitted)
                 && key.writer(slot).is_some_and(is_aborted)
             {

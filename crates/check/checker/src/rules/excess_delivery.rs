@@ -8,8 +8,8 @@
 use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
-use crate::facts::Context;
-use crate::facts::sharing::{self, Shared};
+use crate::context::Context;
+use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
 use perjury_spec::share::Breach;
 
@@ -30,7 +30,7 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
-    for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
+    for (Shared { key, offset, sent, .. }, breach, excuse) in share_groups::breaches(ctx) {
         let Breach::BeyondLimit(one) = breach else { continue };
         tally.add(
             Case::new(one.row, ctx.key_named(key), &[sent, one.row])
@@ -40,6 +40,6 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         );
     }
     tally.told(move |(key, offset, sent, one)| Description::of_partition(key, Some(offset)).send(sent).breach(one.row), move |(key, offset, _, one), _| {
-        let (limit, poll) = (sharing::limits(ctx).deliveries, ctx.op(one.row));
+        let (limit, poll) = (share_groups::limits(ctx).deliveries, ctx.op(one.row));
         format!("Offset {offset} of {key} had used up its deliveries (group.share.delivery.count.limit={limit}), and {poll} received it again with the count {}.", one.count)})
 }

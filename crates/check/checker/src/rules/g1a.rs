@@ -13,13 +13,13 @@ use super::{
     Prover, Rule, Since, Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::{Excuse, Lookalike};
-use crate::facts::index::{Sign, Slot};
-use crate::facts::suspicions::writes::{Writer, failed_read};
-use crate::facts::trace::outcome;
-use perjury_history::{Claim, KeyId, Kind, MopRef};
+use crate::context::Context;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::{Excuse, Lookalike};
+use perjury_model::excuses::writes::{Writer, failed_read};
+use perjury_model::executions::traces::outcome;
+use perjury_model::records::{Sign, Slot};
+use perjury_model::values::{Claim, KeyId, Kind, MopRef};
 use perjury_spec::trace::Outcome;
 use rustc_hash::FxHashMap;
 
@@ -68,7 +68,7 @@ fn is_divided(ctx: &Context<'_>, row: usize) -> bool {
         let is_such = |mop| matches!(mop, MopRef::Send { done, .. } if done == answered);
         ctx.history.mops(row).any(is_such)
     };
-    !ctx.promises.atomic(ctx.history.f(row)) && has(true) && has(false)
+    !ctx.promises.atomic(ctx.history.op(row)) && has(true) && has(false)
 }
 
 /// The sends of all values that were read although a send of theirs had failed.
@@ -155,7 +155,7 @@ fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let writer = Writer {
                 outcome: failed.map_or(Outcome::Fail, |row| outcome(ctx, row)),
                 is_transaction: !of.is_answered
-                    && failed.is_some_and(|row| ctx.promises.atomic(ctx.history.f(row))),
+                    && failed.is_some_and(|row| ctx.promises.atomic(ctx.history.op(row))),
                 is_answered: of.is_answered,
             };
             let excuse =
@@ -205,7 +205,7 @@ fn sentence(
     let failed = match writer {
         Some(row) => {
             let error = ctx.history.error(row).map(|e| format!(" ({})", e.code));
-            let is_atomic = ctx.promises.atomic(ctx.history.f(row));
+            let is_atomic = ctx.promises.atomic(ctx.history.op(row));
             let how = if is_atomic { "did not commit" } else { "failed" };
             format!("{}, which wrote it, {how}{}", ctx.op(row), error.unwrap_or_default())
         }

@@ -2,9 +2,9 @@
 //! (see `facts::passed_over`).
 
 use super::{About, Case, Cases, Description, Tally};
-use crate::facts::Context;
-use crate::facts::elections::Reach;
-use crate::facts::passed_over::{Class, Passed};
+use crate::context::Context;
+use perjury_model::fates::passed_over::{Class, Passed};
+use perjury_model::logs::elections::Reach;
 
 /// The cases of this class, each with its sentence.
 pub(super) fn found<'c>(

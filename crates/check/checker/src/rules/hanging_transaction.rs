@@ -20,16 +20,16 @@ use super::{
     Since, Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::excuse::Need;
-use crate::facts::risks::Rows;
-use crate::observations::{Committed, Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
+use crate::context::Context;
 use crate::words::duration;
-use perjury_history::Claim;
-use perjury_history::printed::Batch;
+use perjury_model::cold::Order;
+use perjury_model::consumers::observed::Committed;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::{Excuse, Need};
+use perjury_model::rows::{Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
+use perjury_model::settings::risks::Rows;
+use perjury_model::values::Claim;
+use perjury_model::values::printed::Batch;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
@@ -44,7 +44,7 @@ pub(super) const RULE: Rule = Rule {
     damage: Damage::Other,
     provers: &[Prover::Hanging, Prover::Rollback, Prover::CoordinatorLog],
     is_exercised: |has| {
-        !has.observed.ends.is_empty()
+        !has.ends.is_empty()
             || !has.observed.unstable.is_empty()
             || has.has_batch(|batch| batch.transactional)
     },
@@ -162,7 +162,7 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
     let declared = ctx.promises.budgets.transaction_ms;
     let limit = limit(declared.unwrap_or(TIMEOUT_MS));
-    for ends in &ctx.observed().ends {
+    for ends in &ctx.ends {
         let stable = ends.figures[LAST_STABLE];
         let open = stable.is_some() && stable < ends.figures[HIGH_WATERMARK];
         let before = since.get(ends.key.as_str()).filter(|(e, _)| e.figures[LAST_STABLE] == stable);

@@ -6,11 +6,11 @@
 //! printed. An aborted record is legal for a reader with `read_uncommitted`.
 
 use super::{Case, Cases, Description, Tally};
-use crate::facts::Context;
-use crate::facts::excuse::{Excuse, Need};
-use crate::facts::suspicions::writes::{Writer, failed_read};
-use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
-use perjury_history::printed::{HiddenRead, Remark};
+use crate::context::Context;
+use perjury_model::excuses::excuse::{Excuse, Need};
+use perjury_model::excuses::writes::{Writer, failed_read};
+use perjury_model::values::IsolationLevel::{ReadCommitted, ReadUncommitted};
+use perjury_model::values::printed::{HiddenRead, Remark};
 
 const OPEN: &str = "The transaction may have been committed after the dump was made.";
 

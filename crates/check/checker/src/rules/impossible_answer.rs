@@ -7,9 +7,9 @@
 
 use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::executions::Refutations;
-use crate::observations::is_client;
+use crate::context::Context;
+use perjury_model::executions::search::Refutations;
+use perjury_model::rows::is_client;
 use perjury_spec::Refutation;
 
 pub(crate) const RULE: Rule = Rule {

@@ -21,13 +21,13 @@ use super::{
     Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::elections::Reach;
-use crate::facts::index::{KeyIndex, Slot};
-use crate::observations::{self, writes_count};
+use crate::context::Context;
 use crate::options::Contract;
 use crate::words;
-use perjury_history::{Claim, KeyId, Kind, Scalar};
+use perjury_model::logs::elections::Reach;
+use perjury_model::records::{KeyIndex, Slot};
+use perjury_model::rows::{self, Op};
+use perjury_model::values::{Claim, KeyId, Kind, Scalar};
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -39,9 +39,7 @@ pub(super) const RULE: Rule = Rule {
     faults_since: Since::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
-        case.rows.iter().all(|row| {
-            !matches!(ctx.history.op(*row), observations::Op::Peek | observations::Op::ShareFetch)
-        })
+        case.rows.iter().all(|row| !matches!(ctx.history.op(*row), Op::Peek | Op::ShareFetch))
     }),
     damage: Damage::Misplaced,
     provers: &[Prover::Failover, Prover::Rollback],
@@ -119,9 +117,8 @@ fn uncommitted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         return Cases::default();
     }
     let mut tally = Tally::new();
-    let rows =
-        ctx.history.client_rows(writes_count, |kind| matches!(kind, Kind::Fail | Kind::Info));
-    for row in rows.filter(|row| ctx.promises.atomic(ctx.history.f(*row))) {
+    let rows = ctx.history.client_ops(Op::writes, |kind| matches!(kind, Kind::Fail | Kind::Info));
+    for row in rows.filter(|row| ctx.promises.atomic(ctx.history.op(*row))) {
         ctx.index.for_each_write(row, |id, slot, offset| {
             let key = ctx.index.key(id);
             let Some((offset, other)) = offset.and_then(|at| Some((at, key.slot_at_offset(at)?)))
@@ -165,7 +162,7 @@ struct Peeked {
 /// Every record of every peek: key, offset, value and row.
 fn looks(ctx: &Context<'_>) -> impl Iterator<Item = (KeyId, i64, Scalar, usize)> {
     ctx.observed().peeks.iter().flat_map(move |row| {
-        let records = observations::peeked(ctx.history, *row);
+        let records = rows::peeked(ctx.history, *row);
         records.filter_map(move |(key, offset, value)| {
             Some((ctx.key_named(key)?, offset, value, *row))
         })

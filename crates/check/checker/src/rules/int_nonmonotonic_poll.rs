@@ -7,8 +7,8 @@
 
 use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, jumps};
 use crate::catalogue::order;
-use crate::facts::Context;
-use perjury_history::Claim;
+use crate::context::Context;
+use perjury_model::values::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_NONMONOTONIC_POLL,

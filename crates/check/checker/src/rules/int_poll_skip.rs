@@ -11,8 +11,8 @@ use super::{
     aborted_skips, jumps,
 };
 use crate::catalogue::order;
-use crate::facts::Context;
-use perjury_history::Claim;
+use crate::context::Context;
+use perjury_model::values::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_POLL_SKIP,

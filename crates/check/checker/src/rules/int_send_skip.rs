@@ -6,7 +6,7 @@
 
 use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, jumps};
 use crate::catalogue::order;
-use crate::facts::Context;
+use crate::context::Context;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_SEND_SKIP,

@@ -9,9 +9,9 @@ use super::{
     Tally,
 };
 use crate::catalogue::brokers;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::words;
-use perjury_history::responses::{Defect, InvalidResponse};
+use perjury_model::values::responses::{Defect, InvalidResponse};
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::INVALID_RESPONSE,

@@ -1,11 +1,11 @@
 //! Turns the jumps that the walk found into cases.
 
 use super::{About, Case, Cases, Description, Particulars, Tally};
-use crate::facts::Context;
-use crate::facts::excuse::Excuse;
-use crate::facts::index::Slot;
-use crate::facts::walk::Jump;
+use crate::context::Context;
 use crate::words;
+use perjury_model::consumers::walk::Jump;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::records::Slot;
 use std::borrow::Borrow;
 
 /// The cases of these jumps, which are kept by reference if the walk has them.
@@ -62,7 +62,7 @@ fn describe(ctx: &Context<'_>, jump: &Jump) -> Description {
 }
 
 /// The first sixteen values between the two in the version order.
-fn skipped(ctx: &Context<'_>, jump: &Jump) -> Vec<perjury_history::Scalar> {
+fn skipped(ctx: &Context<'_>, jump: &Jump) -> Vec<perjury_model::values::Scalar> {
     const SKIPPED_MAX: u32 = 16;
     let table = ctx.index.key(jump.key);
     let place = |(slot, offset): (Slot, Option<i64>)| {

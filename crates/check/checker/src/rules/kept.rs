@@ -5,12 +5,12 @@ use super::about::{About, Unit};
 use super::cases::Case;
 use super::description::Description;
 use super::observe::Observations;
-use crate::facts::Context;
-use crate::facts::elections::Reach;
-use crate::facts::excuse::Excuse;
-use crate::facts::index::Slot;
-use crate::facts::reach::Damage;
-use perjury_history::KeyId;
+use crate::context::Context;
+use crate::reach::Damage;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::logs::elections::Reach;
+use perjury_model::records::Slot;
+use perjury_model::values::KeyId;
 
 /// An [`About`] in half the space, unless it is one of the rare large ones.
 enum Records {

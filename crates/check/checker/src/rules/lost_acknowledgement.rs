@@ -9,8 +9,8 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
     Tally,
 };
-use crate::facts::Context;
-use crate::facts::sharing::{self, Shared};
+use crate::context::Context;
+use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
 use perjury_spec::share::{Delivery, Record, Reply};
 
@@ -31,7 +31,8 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
-    for Shared { key, offset, record: Record { deliveries, .. }, .. } in sharing::records(ctx) {
+    for Shared { key, offset, record: Record { deliveries, .. }, .. } in share_groups::records(ctx)
+    {
         let unreported = |one: &Delivery| {
             Some((
                 one.row,

@@ -11,16 +11,16 @@ use super::{
     Tally,
 };
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::elections::Reach;
-use crate::facts::fates::{Damaged, Proof};
-use crate::facts::index::Slot;
-use crate::facts::losses::wrote_all;
-use crate::facts::premises::OF_LOSS;
-use crate::facts::retention::{Beginning, Shown};
-use crate::observations::seeks;
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_model::fates::ledger::Damaged;
+use perjury_model::fates::losses::wrote_all;
+use perjury_model::fates::reads::Proof;
+use perjury_model::logs::elections::Reach;
+use perjury_model::logs::starts::{Beginning, Shown};
+use perjury_model::records::{OF_LOSS, Slot};
+use perjury_model::rows::seeks;
+use perjury_model::values::KeyId;
 use rustc_hash::FxHashSet;
 
 pub(super) const RULE: Rule = Rule {
@@ -35,7 +35,7 @@ pub(super) const RULE: Rule = Rule {
     damage: Damage::Missing,
     provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Fetch],
     is_exercised: |has| {
-        has.observed.ends.iter().any(|ends| ends.beginning.is_some())
+        has.ends.iter().any(|ends| ends.beginning.is_some())
             || (0..has.history.len()).any(|row| seeks(has.history, row))
     },
     definite: None,

@@ -11,13 +11,12 @@ use super::{
     Rule, Since, Tally, Unit, digest,
 };
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::elections::Reach;
-use crate::facts::index::Slot;
-use crate::facts::last_values::LostLastValue;
-use crate::facts::premises::OF_LOSS;
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_model::fates::last_values::LostLastValue;
+use perjury_model::logs::elections::Reach;
+use perjury_model::records::{OF_LOSS, Slot};
+use perjury_model::values::KeyId;
 use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {

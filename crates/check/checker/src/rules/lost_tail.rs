@@ -19,12 +19,12 @@ use super::{
     Tally,
 };
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::elections::Reach;
-use crate::facts::fates::{Damaged, KeyFates, Proof};
-use crate::facts::index::Slot;
-use crate::facts::premises::OF_LOSS;
-use perjury_history::KeyId;
+use crate::context::Context;
+use perjury_model::fates::ledger::{Damaged, KeyFates};
+use perjury_model::fates::reads::Proof;
+use perjury_model::logs::elections::Reach;
+use perjury_model::records::{OF_LOSS, Slot};
+use perjury_model::values::KeyId;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_TAIL,

@@ -8,9 +8,10 @@ use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::fates::{Damaged, Proof};
+use crate::context::Context;
 use crate::words::capital;
+use perjury_model::fates::ledger::Damaged;
+use perjury_model::fates::reads::Proof;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_TOPIC,

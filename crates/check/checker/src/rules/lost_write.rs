@@ -22,12 +22,11 @@ use super::{
     Rule, Since, Tally,
 };
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::elections::Reach;
-use crate::facts::index::{KeyIndex, Slot};
-use crate::facts::losses::{Lost, bound, excuse};
-use crate::facts::premises::OF_LOSS;
+use crate::context::Context;
 use crate::words::capital;
+use perjury_model::fates::losses::{Lost, bound, excuse};
+use perjury_model::logs::elections::Reach;
+use perjury_model::records::{KeyIndex, OF_LOSS, Slot};
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {

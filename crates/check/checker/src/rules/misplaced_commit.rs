@@ -16,14 +16,15 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::deliveries::{Given, missing};
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::index::Slot;
-use crate::observations::{Accepted, Op};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::{F, KeyId};
+use perjury_model::consumers::deliveries::{Given, missing};
+use perjury_model::consumers::observed::Accepted;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::records::Slot;
+use perjury_model::rows::Op;
+use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -79,7 +80,7 @@ fn began_at_the_beginning(ctx: &Context<'_>, id: KeyId, claim: &Accepted) -> boo
 /// wherever that was.
 fn goes_back(ctx: &Context<'_>, before: &Accepted, claim: &Accepted) -> bool {
     let history = ctx.history;
-    let moves = |row: &usize| history.op(*row).is_seek() || *history.f(*row) == F::Assign;
+    let moves = |row: &usize| history.op(*row).is_seek() || history.op(*row) == Op::Assign;
     before.offset > claim.offset
         && before.row < claim.invoked
         && history.op(claim.row) == Op::Commit

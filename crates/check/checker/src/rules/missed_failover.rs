@@ -8,10 +8,11 @@
 use super::durations::ns;
 use super::{Case, Cases, Description, Rule, Tally, client_crash};
 use crate::catalogue::clients;
-use crate::facts::Context;
-use crate::facts::control::{self, Failover};
-use crate::observations::EarlyStall;
+use crate::context::Context;
+use crate::sentences::stalls;
 use crate::words;
+use perjury_model::recovery::control::{self, Failover};
+use perjury_model::rows::EarlyStall;
 
 pub(super) const RULE: Rule =
     Rule { entry: &clients::MISSED_FAILOVER, detect, ..client_crash::RULE };
@@ -43,6 +44,6 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             if dead.len() == 1 { "was" } else { "were" },
             words::counted(successes, "time", "times"),
             words::duration(period.to - period.from),
-            control::requests_in_words(stall).unwrap_or_default(),
+            stalls::requests_in_words(stall).unwrap_or_default(),
         )})
 }

@@ -5,12 +5,13 @@
 //! one sent after the query. A log that merely ends before the record proves nothing, since transaction markers may be late.
 
 use super::{About, Case, Cases, Description, Tally};
-use crate::facts::Context;
-use crate::facts::expiry::{expired, unknown_members};
-use crate::facts::index::Slot;
-use crate::observations::{Committed, Offsets, asked_offsets, reads_count, seeks};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::{F, KeyId, Kind};
+use perjury_model::consumers::expiry::{expired, unknown_members};
+use perjury_model::consumers::observed::Committed;
+use perjury_model::records::Slot;
+use perjury_model::rows::{Offsets, Op, asked_offsets, seeks};
+use perjury_model::values::{KeyId, Kind};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The transactions that only their offsets prove committed, each with the first response that proves it.
@@ -21,8 +22,8 @@ fn committed<'a>(ctx: &'a Context<'_>) -> BTreeMap<usize, &'a Committed> {
         let row = commits.zip(seen.offset).and_then(|(c, offset)| c.only_unknown(offset));
         let is_shown = |row: &usize| {
             ctx.history.kind(*row) == Kind::Info
-                && *ctx.history.f(*row) == F::Txn
-                && ctx.promises.atomic(&F::Txn)
+                && ctx.history.op(*row) == Op::Txn
+                && ctx.promises.atomic(Op::Txn)
                 && ctx.invoked(*row).is_some_and(|invoked| invoked < seen.row)
                 && ctx.has_all_commits(&seen.at.0)
         };
@@ -40,12 +41,12 @@ fn reached(ctx: &Context<'_>, begin: usize) -> BTreeMap<KeyId, i64> {
     let history = ctx.history;
     let mut reading = BTreeMap::new();
     let mut all: BTreeMap<KeyId, i64> = BTreeMap::new();
-    let rows = history.client_rows(|_| true, Kind::is_completion);
+    let rows = history.client_ops(|_| true, Kind::is_completion);
     for row in rows.skip_while(|row| *row < begin) {
-        let (process, f) = (history.process(row), history.f(row));
-        if ctx.is_ok(row) && *f == F::Assign && seeks(history, row) {
+        let (process, op) = (history.process(row), history.op(row));
+        if ctx.is_ok(row) && op == Op::Assign && seeks(history, row) {
             reading.insert(process, ctx.index.named(row));
-        } else if !(ctx.is_ok(row) && reads_count(f)) {
+        } else if !(ctx.is_ok(row) && op.reads()) {
             reading.remove(&process);
         } else if let Some(keys) = reading.get(&process) {
             for group in history.polled(row).filter(|group| keys.contains(&group.key)) {
@@ -75,7 +76,7 @@ pub(super) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         return Cases::default();
     }
     let reached = reached(ctx, read.begin);
-    let failed = ctx.history.client_rows(|_| true, |kind| kind == Kind::Fail);
+    let failed = ctx.history.client_ops(|_| true, |kind| kind == Kind::Fail);
     let failed =
         failed.filter_map(|row| asked_offsets(ctx.history, row)).flat_map(Offsets::iter).collect();
     let mut tally = Tally::new();

@@ -17,6 +17,7 @@ mod control_record_read;
 mod corrupt_record;
 pub(crate) mod cycles;
 mod deleted_record_read;
+pub(crate) mod dependencies;
 pub(crate) mod description;
 mod descriptor;
 mod diverged_replicas;
@@ -93,12 +94,12 @@ use self::cases::Case;
 use self::description::{Description, Particulars};
 use self::kept::{Cases, Tally};
 
-use crate::facts::Context;
-use crate::facts::premises::Premise;
-use crate::facts::reach::Damage;
-use crate::facts::terms::Since;
-use crate::observations::Field;
-use perjury_history::KeyId;
+use crate::context::Context;
+use crate::reach::Damage;
+use perjury_model::logs::terms::Since;
+use perjury_model::records::Premise;
+use perjury_model::rows::Field;
+use perjury_model::values::KeyId;
 use perjury_report::promise::Promise;
 
 /// Every rule but those of cycles, which [one search](cycles::search) finds together, and [`impossible_answer`], which comes last.

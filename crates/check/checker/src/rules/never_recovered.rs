@@ -8,10 +8,10 @@
 use super::durations::ns;
 use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
-use crate::facts::Context;
-use crate::facts::availability::ms;
-use crate::facts::recovery::listed_from;
+use crate::context::Context;
 use crate::words::{self, duration};
+use perjury_model::recovery::elections::ms;
+use perjury_model::recovery::stalls::listed_from;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::NEVER_RECOVERED,
@@ -32,10 +32,10 @@ const TRIES_MIN: u64 = 10;
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let limit_ms = listed_from(ctx, ctx.promises.budgets.recovery_ms);
-    let Some((healed, limit_ms)) = ctx.progress.healed.zip(limit_ms) else {
+    let Some((healed, limit_ms)) = ctx.progress().healed.zip(limit_ms) else {
         return Cases::default();
     };
-    let (progress, mut tally) = (ctx.progress, Tally::new());
+    let (progress, mut tally) = (ctx.progress(), Tally::new());
     let until = progress.first_ok.or(progress.last_try.filter(|_| progress.tries >= TRIES_MIN));
     let took = until.map_or(0, |until| ctx.around.between(healed, until));
     if ms(took) > ms(ns(limit_ms)) {

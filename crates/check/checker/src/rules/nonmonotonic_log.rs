@@ -8,7 +8,7 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::files;
-use crate::facts::Context;
+use crate::context::Context;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::NONMONOTONIC_LOG,

@@ -11,8 +11,8 @@ use super::{
     Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, jumps, seeks,
 };
 use crate::catalogue::order;
-use crate::facts::Context;
-use perjury_history::Claim;
+use crate::context::Context;
+use perjury_model::values::Claim;
 use std::cmp::Ordering;
 
 pub(super) const RULE: Rule = Rule {

@@ -15,16 +15,15 @@ use super::{
     Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since, jumps,
 };
 use crate::catalogue::order;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::{Excuse, Lookalike};
-use crate::facts::index::Slot;
-use crate::facts::suspicions::writes::overtaken;
-use crate::facts::walk::Jump;
-use crate::observations::Field;
+use crate::context::Context;
 use crate::options::Contract;
-use perjury_history::Claim;
-use perjury_history::{KeyId, Kind};
+use perjury_model::consumers::walk::Jump;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::{Excuse, Lookalike};
+use perjury_model::producers::excuses::overtaken;
+use perjury_model::records::Slot;
+use perjury_model::rows::Field;
+use perjury_model::values::{Claim, KeyId, Kind};
 use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {

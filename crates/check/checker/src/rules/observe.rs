@@ -1,9 +1,8 @@
 //! Looks up which operations saw which value at an offset, for the few offsets that some cases are about.
 
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::observations::{reads_count, writes_count};
-use perjury_history::{KeyId, MopRef, RecordsRef};
+use crate::context::Context;
+use perjury_model::records::Slot;
+use perjury_model::values::{KeyId, MopRef, RecordsRef};
 use rustc_hash::FxHashMap;
 
 /// The rows that put one value at one offset.
@@ -63,17 +62,17 @@ impl Observations {
                     next.is_some_and(|next| next.abs_diff(first) < group.len() as u64)
                 })
         };
-        let f = ctx.history.f(i);
+        let op = ctx.history.op(i);
         for mop in ctx.history.mops(i) {
             match mop {
                 MopRef::Send { key, value, offset: Some(offset), .. }
-                    if writes_count(f) && is_wanted(key, offset) =>
+                    if op.writes() && is_wanted(key, offset) =>
                 {
                     if let Some(slot) = ctx.index.key(key).slot_of_record(Some(offset), value) {
                         self.seen.entry((key, offset, slot)).or_default().sent.get_or_insert(i);
                     }
                 }
-                MopRef::Poll(Some(poll)) if reads_count(f) => {
+                MopRef::Poll(Some(poll)) if op.reads() => {
                     for group in poll.groups().filter(may_hold) {
                         let table = ctx.index.key(group.key);
                         let records = group.iter().filter_map(|(o, v)| Some((o?, v)));

@@ -15,15 +15,15 @@ use super::{
     Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::index::Slot;
-use crate::facts::suspicions::ends::{behind_a_transaction, former_leader};
-use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::{IsolationLevel, KeyId};
-use perjury_model::leaders::Failover;
+use perjury_model::brokers::leaders::Failover;
+use perjury_model::cold::Order;
+use perjury_model::excuses::event::Event;
+use perjury_model::logs::short_logs::{behind_a_transaction, former_leader};
+use perjury_model::records::Slot;
+use perjury_model::rows::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
+use perjury_model::values::{IsolationLevel, KeyId};
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -37,7 +37,7 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Misplaced,
     provers: &[Prover::Leader, Prover::Markers, Prover::AnswerBeforeLoss],
-    is_exercised: |has| !has.observed.ends.is_empty(),
+    is_exercised: |has| !has.ends.is_empty(),
     definite: None,
 };
 
@@ -45,7 +45,7 @@ type Details<'a> = (&'a Ends, &'a Ends, usize);
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut by_key: BTreeMap<&str, Vec<&Ends>> = BTreeMap::new();
-    for ends in &ctx.observed().ends {
+    for ends in &ctx.ends {
         by_key.entry(&ends.key).or_default().push(ends);
     }
     let mut tally = Tally::new();
@@ -76,7 +76,7 @@ fn ahead<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
     let mut losses = BTreeMap::new();
     let mut known: BTreeMap<KeyId, [Vec<Latest>; 2]> = BTreeMap::new();
-    for answer in &ctx.observed().ends {
+    for answer in &ctx.ends {
         let Some(id) = ctx.key_named(&answer.key) else { continue };
         let [sent, committed] = known.entry(id).or_insert_with(|| latest(ctx, id));
         let later = |all: &[Latest], figure: Option<i64>, now: Option<i64>| {
@@ -183,7 +183,7 @@ fn moved_starts<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 fn beyond<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
     let mut ends: BTreeMap<&str, Option<i64>> = BTreeMap::new();
-    for answer in &ctx.observed().ends {
+    for answer in &ctx.ends {
         let end =
             ends.entry(&answer.key).or_insert_with(|| ctx.end_of(ctx.key_named(&answer.key)?));
         let figure = answer.figures[HIGH_WATERMARK].or(answer.figures[0]).max(answer.beginning);

@@ -24,12 +24,13 @@ use super::{
     Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::expiry::{deletion, expired, unknown_members};
-use crate::facts::lookups::rows_in;
-use crate::facts::risks::Rows;
-use crate::observations::{Committed, Op, asked_offsets};
-use perjury_history::{Claim, F, IsolationLevel, Kind};
+use crate::context::Context;
+use perjury_model::consumers::expiry::{deletion, expired, unknown_members};
+use perjury_model::consumers::observed::Committed;
+use perjury_model::consumers::rows_in;
+use perjury_model::rows::{Op, asked_offsets};
+use perjury_model::settings::risks::Rows;
+use perjury_model::values::{Claim, IsolationLevel, Kind};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::PHANTOM_COMMIT,
@@ -93,7 +94,7 @@ fn replaced(
     };
     let last = commits
         .last_before(seen.invoked)
-        .filter(|(_, row)| *ctx.history.f(*row) != F::Txn || waits(seen.row));
+        .filter(|(_, row)| ctx.history.op(*row) != Op::Txn || waits(seen.row));
     // An answer that no commit explains proves nothing, nor does one that may have missed a transaction's offsets.
     let shows_another = |before: &&Committed| {
         let since = commits.last_before(before.invoked).map_or(0, |(invoked, _)| invoked);

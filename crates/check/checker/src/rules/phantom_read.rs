@@ -15,13 +15,12 @@ use super::{
     Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::index::{KeyIndex, Sign, Slot};
-use crate::observations::{Op, Recorder, peeked, topic_of, unplaced_keys};
-use perjury_history::Claim;
-use perjury_history::{KeyId, Scalar};
+use crate::context::Context;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::records::{KeyIndex, Sign, Slot};
+use perjury_model::rows::{Op, Recorder, peeked, topic_of, unplaced_keys};
+use perjury_model::values::{Claim, KeyId, Scalar};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -12,8 +12,8 @@ use super::{
     seeks,
 };
 use crate::catalogue::order;
-use crate::facts::Context;
-use perjury_history::Claim;
+use crate::context::Context;
+use perjury_model::values::Claim;
 use std::cmp::Ordering;
 
 pub(super) const RULE: Rule = Rule {

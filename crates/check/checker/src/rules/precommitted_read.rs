@@ -11,12 +11,13 @@ use super::{
     Prover, Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::index::Slot;
-use crate::facts::suspicions::writes::own_read;
-use perjury_history::{Claim, F, IsolationLevel, KeyId, MopRef};
+use crate::context::Context;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::excuses::writes::own_read;
+use perjury_model::records::Slot;
+use perjury_model::rows::Op;
+use perjury_model::values::{Claim, IsolationLevel, KeyId, MopRef};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::PRECOMMITTED_READ,
@@ -29,7 +30,7 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Markers],
-    is_exercised: |has| has.history.has(|f| *f == F::Txn),
+    is_exercised: |has| has.history.has_op(|op| op == Op::Txn),
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),
@@ -40,12 +41,12 @@ pub(super) const RULE: Rule = Rule {
 const ANOTHER: &str = "The transaction sent a value that was already in the log, so it may have polled the older record.";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    if !ctx.history.has(|f| *f == F::Txn) {
+    if !ctx.history.has_op(|op| op == Op::Txn) {
         return Cases::default();
     }
     let mut tally = Tally::new();
     let mut sent: Vec<((KeyId, Slot), Option<i64>)> = Vec::new();
-    let txns = ctx.history.rows_of(|f| *f == F::Txn);
+    let txns = ctx.history.rows_of_ops(|op| op == Op::Txn);
     for i in txns.filter(|i| ctx.index.is_data_completion(*i)) {
         let sends = ctx.history.mops(i).any(|m| matches!(m, MopRef::Send { .. }));
         let polls = ctx.history.mops(i).any(|m| matches!(m, MopRef::Poll(Some(_))));

@@ -15,9 +15,9 @@ use super::{
     Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Slot};
-use perjury_history::{Claim, KeyId, Kind};
+use crate::context::Context;
+use perjury_model::records::{KeyIndex, Slot};
+use perjury_model::values::{Claim, KeyId, Kind};
 use std::cell::LazyCell;
 
 pub(super) const RULE: Rule = Rule {

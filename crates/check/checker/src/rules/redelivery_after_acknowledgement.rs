@@ -12,12 +12,11 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::files;
-use crate::facts::Context;
-use crate::facts::excuse::{Excuse, Need};
-use crate::facts::sharing;
-use crate::facts::suspicions::outside::late_delivery;
-use perjury_history::Claim;
-use perjury_history::printed::{Remark, Shared};
+use crate::context::Context;
+use perjury_model::excuses::excuse::{Excuse, Need};
+use perjury_model::share_groups::{self, late_delivery};
+use perjury_model::values::Claim;
+use perjury_model::values::printed::{Remark, Shared};
 use perjury_spec::share::Breach;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -53,7 +52,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 
 fn recorded<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
-    for (sharing::Shared { key, offset, .. }, breach, excuse) in sharing::breaches(ctx) {
+    for (share_groups::Shared { key, offset, .. }, breach, excuse) in share_groups::breaches(ctx) {
         let Breach::Redelivered(first, again) = breach else { continue };
         let Some((confirmed, _)) = first.answer.and_then(|answer| answer.ended) else { continue };
         let rows = [first.row, confirmed, again.row];

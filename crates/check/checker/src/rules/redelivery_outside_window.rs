@@ -12,9 +12,9 @@ use super::{
     Since, Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::suspicions::commits::low_start;
-use crate::observations::Start;
+use crate::context::Context;
+use perjury_model::consumers::low_offsets::low_start;
+use perjury_model::consumers::members::Start;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::REDELIVERY_OUTSIDE_WINDOW,

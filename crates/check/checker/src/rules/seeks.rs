@@ -5,11 +5,11 @@
 
 use super::misplaced_commit::left_out;
 use super::{Case, Cases, Description, Tally};
-use crate::facts::Context;
-use crate::observations::{Op, moves, sought, sought_keys};
+use crate::context::Context;
 use crate::options::Contract;
 use crate::words::capital;
-use perjury_history::{KeyId, Kind, Process};
+use perjury_model::rows::{Op, moves, sought, sought_keys};
+use perjury_model::values::{KeyId, Kind, Process};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,7 +41,7 @@ fn landings(ctx: &Context<'_>) -> Vec<Landing> {
     let mut waiting: BTreeMap<Process, BTreeMap<KeyId, (usize, i64)>> = BTreeMap::new();
     let has_silent_groups = ctx.promises.subscribes() && !ctx.promises.records_rebalances;
     let mut alone: BTreeSet<Process> = BTreeSet::new();
-    for row in history.client_rows(|_| true, Kind::is_completion) {
+    for row in history.client_ops(|_| true, Kind::is_completion) {
         let (Some(process), op) = (history.process(row), history.op(row)) else { continue };
         match op {
             Op::Assign if ctx.is_ok(row) => _ = alone.insert(process),

@@ -23,14 +23,14 @@ use super::{
     Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::deliveries::missing;
-use crate::facts::expiry::{expired, unknown_members};
-use crate::facts::index::Slot;
-use crate::facts::lookups::rows_in;
-use crate::facts::suspicions::commits::had_reached;
-use crate::observations::Start;
-use perjury_history::KeyId;
+use crate::context::Context;
+use perjury_model::consumers::deliveries::missing;
+use perjury_model::consumers::expiry::{expired, unknown_members};
+use perjury_model::consumers::low_offsets::had_reached;
+use perjury_model::consumers::members::Start;
+use perjury_model::consumers::rows_in;
+use perjury_model::records::Slot;
+use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {

@@ -10,10 +10,10 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::files;
-use crate::facts::Context;
-use crate::facts::excuse::{Excuse, Need};
-use perjury_history::Claim;
-use perjury_history::printed::Remark;
+use crate::context::Context;
+use perjury_model::excuses::excuse::{Excuse, Need};
+use perjury_model::values::Claim;
+use perjury_model::values::printed::Remark;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::SKIPPED_RECORD,

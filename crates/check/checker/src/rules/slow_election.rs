@@ -7,9 +7,9 @@
 use super::durations::ns;
 use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
-use crate::facts::Context;
-use crate::facts::availability::election_ms;
+use crate::context::Context;
 use crate::words::duration;
+use perjury_model::recovery::elections::election_ms;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::SLOW_ELECTION,
@@ -28,7 +28,7 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
-    for fault in ctx.model.faults.timeline().iter().filter(|_| !ctx.is_time_reversed) {
+    for fault in ctx.cluster.faults.timeline().iter().filter(|_| !ctx.is_time_reversed) {
         let took = ns(election_ms(ctx.around, fault).unwrap_or(0));
         if took > ns(ctx.promises.budgets.election_ms.unwrap_or(10_000)) {
             tally.add(Case::new(0, None, &[]), (fault, took));

@@ -14,13 +14,13 @@ use super::{
     Since, Tally,
 };
 use crate::catalogue::log;
-use crate::cold::{Gather, Order};
-use crate::facts::Context;
-use crate::facts::passed_over::{Class, Passed};
-use crate::facts::suspicions::ends::short_log;
-use crate::observations::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_model::cold::{Gather, Order};
+use perjury_model::fates::passed_over::{Class, Passed};
+use perjury_model::logs::short_logs::short_log;
+use perjury_model::rows::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
+use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -47,7 +47,7 @@ type Known = (i64, bool, usize);
 
 /// The known offsets of the topic-partitions that anybody asked about, in order of their rows.
 fn known(ctx: &Context<'_>) -> BTreeMap<KeyId, Vec<Known>> {
-    let asked = ctx.observed().ends.iter().filter_map(|e| ctx.key_named(&e.key));
+    let asked = ctx.ends.iter().filter_map(|e| ctx.key_named(&e.key));
     let mut all: BTreeMap<KeyId, Vec<Known>> = asked.map(|id| (id, Vec::new())).gather();
     if all.is_empty() {
         return all;
@@ -76,7 +76,7 @@ fn sent(ctx: &Context<'_>, id: KeyId, offset: i64) -> Option<usize> {
 fn ends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let all = known(ctx);
     let mut tally = Tally::new();
-    let mut asked: Vec<&Ends> = ctx.observed().ends.iter().collect();
+    let mut asked: Vec<&Ends> = ctx.ends.iter().collect();
     asked.order_by_key(|e| e.invoked);
     let mut epochs: BTreeMap<&str, Option<i64>> = BTreeMap::new();
     for &ends in &asked {

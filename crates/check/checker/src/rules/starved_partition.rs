@@ -19,14 +19,13 @@ use super::{
     Rule, Since, Tally,
 };
 use crate::catalogue::availability;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::recovery::listed_from;
-use crate::observations::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
+use crate::context::Context;
 use crate::words::duration;
-use perjury_history::Claim;
-use perjury_history::{F, KeyId, Kind, MopRef, Process, RecordsRef};
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::recovery::stalls::listed_from;
+use perjury_model::rows::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
+use perjury_model::values::{Claim, KeyId, Kind, MopRef, Process, RecordsRef};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -221,8 +220,8 @@ impl Walk<'_> {
         let Some(case) = case else { return };
         let lacking = match who {
             Reader::Alone(process) => {
-                let came = self.came.get(process).map(|row| ctx.history.f(*row));
-                let subscribes = came.map_or(ctx.promises.subscribes(), |f| *f == F::Subscribe);
+                let came = self.came.get(process).map(|row| ctx.history.op(*row));
+                let subscribes = came.map_or(ctx.promises.subscribes(), |op| op == Op::Subscribe);
                 // What Kafka's tools subscribe to is what their groups gave them.
                 (subscribes && ctx.history.recorder != Recorder::Printed).then_some(Claim::AllSeeks)
             }
@@ -249,7 +248,7 @@ impl Walk<'_> {
     /// Whether what this process last subscribed to has the topic of this key.
     fn subscribes(&self, process: Process, key: KeyId) -> bool {
         let (history, key) = (self.ctx.history, self.ctx.key(key));
-        let row = self.came.get(&process).filter(|row| *history.f(**row) == F::Subscribe);
+        let row = self.came.get(&process).filter(|row| history.op(**row) == Op::Subscribe);
         let names = row.and_then(|row| history.keys_of(*row)).unwrap_or_default();
         names.iter().any(|name| topic(&name.to_string()) == topic(&key))
     }
@@ -269,13 +268,13 @@ impl Walk<'_> {
     fn row(&mut self, row: usize) {
         let history = self.ctx.history;
         let (Some(process), Some(time)) = (history.process(row), history.time(row)) else { return };
-        match history.f(row) {
-            F::Assign | F::Subscribe => self.come(process, row, time),
-            F::Poll | F::Txn if history.kind(row) == Kind::Ok => {
+        match history.op(row) {
+            Op::Assign | Op::Subscribe => self.come(process, row, time),
+            Op::Poll | Op::Txn if history.kind(row) == Kind::Ok => {
                 self.rebalance(process, row, time);
                 self.poll(process, row, time);
             }
-            F::Poll | F::Txn => {
+            Op::Poll | Op::Txn => {
                 self.leave(&Reader::Alone(process), |_| true);
                 if let Some((group, keys)) = self.owned.remove(&process) {
                     self.leave(&Reader::Group(group), |key| keys.contains(&key));
@@ -299,7 +298,7 @@ impl Walk<'_> {
             return;
         }
         self.came.insert(process, row);
-        if sought || *ctx.history.f(row) == F::Assign {
+        if sought || ctx.history.op(row) == Op::Assign {
             let new = Stand::at(process, if sought { 0 } else { ANYWHERE }, (time, row));
             let stands = self.stands.entry(who).or_default();
             for id in ids {
@@ -460,7 +459,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             .then_some(process)
     };
     let old: FxHashSet<Process> = history.lifetimes().filter_map(lived).collect();
-    let rows = history.client_rows(|_| !(are_alone && old.is_empty()), Kind::is_completion);
+    let rows = history.client_ops(|_| !(are_alone && old.is_empty()), Kind::is_completion);
     let may_starve =
         |row: &usize| !are_alone || history.process(*row).is_some_and(|p| old.contains(&p));
     rows.filter(may_starve).for_each(|row| walk.row(row));

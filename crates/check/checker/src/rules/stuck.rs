@@ -11,11 +11,11 @@ use super::{
 use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_QUORUM, STUCK_REPLICA, UNREADABLE_LOG,
 };
-use crate::facts::Context;
-use crate::facts::control::{control_in_words, requests_in_words};
-use crate::facts::recovery::{Stalled, refusal, stalls};
+use crate::context::Context;
+use crate::sentences::stalls::{control_in_words, requests_in_words, stall_sentence};
 use crate::words;
-use perjury_history::recovery::Task;
+use perjury_model::recovery::stalls::{Stalled, refusal, stalls};
+use perjury_model::values::recovery::Task;
 
 pub(super) const PRODUCER: Rule = Rule {
     entry: &STUCK_PRODUCER,
@@ -111,7 +111,13 @@ fn sentence<'c>(ctx: &'c Context<'c>, one: Stalled<'c>) -> String {
     let error = one.lasting_error(ctx);
     let logged = error.map(|error| format!("Brokers kept logging {error}."));
     let control = control_in_words(stall).or(reader);
-    let sentences =
-        [Some(one.sentence(ctx)), attempts, requests_in_words(stall), control, new_client, logged];
+    let sentences = [
+        Some(stall_sentence(ctx, &one)),
+        attempts,
+        requests_in_words(stall),
+        control,
+        new_client,
+        logged,
+    ];
     Vec::from_iter(sentences.into_iter().flatten()).join(" ")
 }

@@ -10,11 +10,11 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::brokers;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
+use crate::context::Context;
 use crate::words;
-use perjury_model::brokers::Stuck;
+use perjury_model::brokers::processes::Stuck;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::STUCK_BROKER,
@@ -37,7 +37,7 @@ const TOO_SOON: &str =
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (around, mut tally) = (ctx.around, Tally::new());
     for stuck in
-        ctx.model.brokers.stuck().filter(|_| around.is_done && around.interrupted.is_none())
+        ctx.cluster.brokers.stuck().filter(|_| around.is_done && around.interrupted.is_none())
     {
         let row = stuck.row;
         let took =

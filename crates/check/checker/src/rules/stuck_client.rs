@@ -7,10 +7,10 @@
 use super::durations::ns;
 use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::availability;
-use crate::facts::Context;
-use crate::observations::has_data;
+use crate::context::Context;
 use crate::words::{self, duration};
-use perjury_history::Kind;
+use perjury_model::rows::Op;
+use perjury_model::values::Kind;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::STUCK_CLIENT,
@@ -30,7 +30,7 @@ pub(super) const RULE: Rule = Rule {
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let limit = ns(ctx.promises.budgets.stuck_ms.unwrap_or(60_000));
     let mut tally = Tally::new();
-    for i in ctx.history.client_rows(has_data, |kind| kind == Kind::Invoke) {
+    for i in ctx.history.client_ops(Op::has_data, |kind| kind == Kind::Invoke) {
         let ended = ctx.history.pair(i);
         let until = ended.and_then(|j| ctx.history.time(j)).or(ctx.around.end);
         let (Some(from), Some(until)) = (ctx.history.time(i), until) else { continue };

@@ -11,11 +11,11 @@ use super::{
     Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::losses::excuse;
-use crate::facts::premises::OF_LOSS;
-use perjury_history::{F, KeyId};
+use crate::context::Context;
+use perjury_model::fates::losses::excuse;
+use perjury_model::records::{OF_LOSS, Slot};
+use perjury_model::rows::Op;
+use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -29,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::Markers, Prover::CoordinatorLog, Prover::Fetch],
-    is_exercised: |has| has.history.has(|f| *f == F::Txn),
+    is_exercised: |has| has.history.has_op(|op| op == Op::Txn),
     definite: None,
 };
 
@@ -48,7 +48,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         return Cases::default();
     }
     let mut by_writer: BTreeMap<usize, Vec<(KeyId, Slot)>> = BTreeMap::new();
-    for lost in ctx.lost().iter().filter(|lost| ctx.promises.atomic(ctx.history.f(lost.writer))) {
+    for lost in ctx.lost().iter().filter(|lost| ctx.promises.atomic(ctx.history.op(lost.writer))) {
         by_writer.entry(lost.writer).or_default().push((lost.key, lost.slot));
     }
     let mut tally = Tally::new();

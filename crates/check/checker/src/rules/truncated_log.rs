@@ -9,9 +9,9 @@
 use super::gaps;
 use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since};
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::passed_over::{Class, Passed};
+use crate::context::Context;
 use crate::words::capital;
+use perjury_model::fates::passed_over::{Class, Passed};
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::TRUNCATED_LOG,

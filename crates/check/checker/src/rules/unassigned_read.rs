@@ -15,11 +15,11 @@ use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::excuse::Excuse;
-use crate::observations::{Field, Move, Op, has_rebalance_log, keys, moves, sought, topic};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::{Claim, F, KeyId, Kind, Process, Scalar};
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::rows::{Field, Move, Op, has_rebalance_log, keys, moves, sought, topic};
+use perjury_model::values::{Claim, KeyId, Kind, Process, Scalar};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 
@@ -35,7 +35,8 @@ pub(super) const RULE: Rule = Rule {
     damage: Damage::Other,
     provers: &[],
     is_exercised: |has| {
-        !has.observed.ownership.assignments().is_empty() || has.history.has(|f| *f == F::Assign)
+        !has.observed.ownership.assignments().is_empty()
+            || has.history.has_op(|op| op == Op::Assign)
     },
     definite: None,
 };

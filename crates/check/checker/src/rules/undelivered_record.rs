@@ -8,8 +8,8 @@
 use super::{
     Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
-use crate::facts::Context;
-use crate::facts::sharing::{self, Shared};
+use crate::context::Context;
+use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
 use perjury_spec::share::Breach;
 
@@ -31,7 +31,7 @@ pub(super) const RULE: Rule = Rule {
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
     for (one, breach, excuse) in
-        sharing::breaches(ctx).filter(|_| ctx.history.deliveries.limits.is_some())
+        share_groups::breaches(ctx).filter(|_| ctx.history.deliveries.limits.is_some())
     {
         let (Breach::Passed, Some((passed, _))) = (breach, one.record.passed) else { continue };
         tally.add(
@@ -47,7 +47,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 Description::of_partition(key, Some(offset)).send(sent).also(last.flatten().filter(|row| *row < passed)).breach(passed)}, move |(Shared {key, offset, sent, record, ..}, _), _| {
         let what = match record.count() {
             0 => "no member ever received it".to_owned(),
-            seen => format!("no member accepted or rejected it, and it had only {seen} of {} deliveries", sharing::limits(ctx).deliveries),
+            seen => format!("no member accepted or rejected it, and it had only {seen} of {} deliveries", share_groups::limits(ctx).deliveries),
         };
         format!("The share group is done with offset {offset} of {key}, which {} wrote, although {what}.", ctx.op(sent))})
 }

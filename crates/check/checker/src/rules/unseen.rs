@@ -13,12 +13,12 @@ use super::{
     Since, Tally,
 };
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::fates::KeyFates;
-use crate::facts::index::Slot;
+use crate::context::Context;
 use crate::options::Contract;
 use crate::words;
-use perjury_history::{KeyId, Kind};
+use perjury_model::fates::ledger::KeyFates;
+use perjury_model::records::Slot;
+use perjury_model::values::{KeyId, Kind};
 use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {

@@ -10,9 +10,9 @@ use super::{
     Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::Claim;
+use perjury_model::values::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::WRONG_ACKNOWLEDGED_OFFSET,

@@ -19,14 +19,13 @@ use super::{
     Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::excuse::Excuse;
-use crate::facts::excuse::Need;
-use crate::facts::index::Slot;
-use crate::observations::{Ends, HIGH_WATERMARK, TimeLookup, time_lookups};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_model::excuses::excuse::{Excuse, Need};
 use perjury_model::points::{Points, by_name};
+use perjury_model::records::Slot;
+use perjury_model::rows::{Ends, HIGH_WATERMARK, TimeLookup, time_lookups};
+use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
@@ -201,7 +200,7 @@ fn beyond(ctx: &Context<'_>, answer: &Answer) -> Option<(Evidence, Option<Excuse
         return None;
     }
     let is_later = |ends: &&Ends| ends.key == name && ends.invoked > answer.row;
-    let reported = ctx.observed().ends.iter().find(is_later).and_then(|ends| {
+    let reported = ctx.ends.iter().find(is_later).and_then(|ends| {
         let end = ends.figures[0].filter(|_| !table.producers.has_transactions);
         let end = ends.figures[HIGH_WATERMARK].or(end).filter(|end| *end <= offset)?;
         let has_moved = ctx.deposed(&name, answer.row, ends.row).is_some();

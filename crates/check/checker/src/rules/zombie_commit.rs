@@ -13,12 +13,13 @@ use super::{
     Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::expiry::was_removed;
-use crate::observations::{Accepted, Recorder, moves};
-use perjury_model::groups::{Assignment, Claim};
+use crate::context::Context;
+use perjury_model::consumers::expiry::was_removed;
+use perjury_model::consumers::observed::Accepted;
+use perjury_model::consumers::ownership::{Assignment, Claim};
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::rows::{Recorder, moves};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::ZOMBIE_COMMIT,

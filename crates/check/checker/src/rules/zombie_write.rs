@@ -12,12 +12,13 @@ use super::{
     Tally,
 };
 use crate::catalogue::transactions;
-use crate::cold::Gather;
-use crate::facts::Context;
-use crate::facts::suspicions::outside::expired;
-use crate::observations::{Init, writes_count};
-use perjury_history::{F, MopRef, Process};
+use crate::context::Context;
+use perjury_model::cold::Gather;
 use perjury_model::points::{Points, figure};
+use perjury_model::producers::excuses::expired;
+use perjury_model::producers::inits::Init;
+use perjury_model::rows::Op;
+use perjury_model::values::{MopRef, Process};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
@@ -31,7 +32,7 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Fencing, Prover::CoordinatorLog],
-    is_exercised: |has| !has.observed.inits.is_empty(),
+    is_exercised: |has| has.history.has_op(|op| op == Op::InitTransactions),
     definite: None,
 };
 
@@ -70,21 +71,19 @@ fn fenced(
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let observed = ctx.observed();
     let mut tally = Tally::new();
-    if observed.inits.values().all(|inits| inits.len() < 2) {
+    if ctx.inits.values().all(|inits| inits.len() < 2) {
         return Cases::default();
     }
     let point = |init: &Init| {
         let time = ctx.history.time(init.row).unwrap_or(i64::MAX);
         ([figure(init.invoked), figure(init.row), time, figure(init.process)], *init)
     };
-    let by_id =
-        observed.inits.iter().map(|(id, all)| (id.as_str(), all.iter().map(point).collect()));
+    let by_id = ctx.inits.iter().map(|(id, all)| (id.as_str(), all.iter().map(point).collect()));
     let by_id: BTreeMap<&str, Inits> = by_id.gather();
     let only = only_ids(&by_id);
     let mut suspects = Vec::new();
-    for i in ctx.index.data_completions().filter(|i| writes_count(ctx.history.f(*i))) {
+    for i in ctx.index.data_completions().filter(|i| ctx.history.op(*i).writes()) {
         let (Some(Process::Client(process)), Some(invoked)) =
             (ctx.history.process(i), ctx.invoked(i))
         else {
@@ -94,7 +93,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let process = producer.and_then(|producer| u32::try_from(producer).ok()).unwrap_or(process);
         let inits = match ctx.history.settings(i).transactional_id {
             Some(id) => by_id.get(id),
-            None if *ctx.history.f(i) == F::Txn => only.get(&process).copied().flatten(),
+            None if ctx.history.op(i) == Op::Txn => only.get(&process).copied().flatten(),
             None => None,
         };
         let Some(inits) = inits else { continue };

@@ -6,8 +6,7 @@ use crate::listed::{self, Checked, ListedCase, Observed};
 use crate::options::Model;
 use crate::options::Options;
 use crate::report::{Judgement, Report};
-use perjury_history::History;
-use perjury_history::Scalar;
+use perjury_history::{History, Scalar};
 use perjury_linear::Limits;
 
 /// How many cases of a smaller history are looked at.

@@ -4,9 +4,9 @@ use super::case::{Case, Likeness, checked};
 use super::parts::{self, Unit};
 use super::{Progress, build};
 
-use crate::cold::Gather;
 use crate::options::Options;
 use perjury_history::{Event, History, KeyId};
+use perjury_model::cold::Gather;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct Search<'a> {

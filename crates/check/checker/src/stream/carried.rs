@@ -3,9 +3,9 @@
 //! It knows no rule. Of operations that look alike it keeps the last, and any operation that it does not know looks only like its equals.
 //! If that leaves too many, the oldest go, and with them the claim that they would have been needed for.
 
-use crate::observations::Op;
 use perjury_history::note::Observation;
 use perjury_history::{Claim, F, History, Kind, Note, Process, may_take_data};
+use perjury_model::rows::Op;
 use rustc_hash::FxHashSet;
 
 /// How many operations of each [`Sort`] stay.

@@ -5,10 +5,8 @@ use super::live::LiveViolation;
 use super::tally::Tally;
 use super::window::Window;
 use crate::check::with_judged_cases;
-use crate::cold::Order;
 use crate::examples;
 use crate::names;
-use crate::observations::Op;
 use crate::options::{Contract, Model, Options};
 use crate::report::Judgement;
 use crate::rules::Definite::{
@@ -21,6 +19,8 @@ use perjury_history::{
     Acks, Claim, ClaimSource, Claims, Configuration, Header, HistoryBuilder, Process, Scalar,
     SubVia,
 };
+use perjury_model::cold::Order;
+use perjury_model::rows::Op;
 use std::collections::BTreeMap;
 
 /// The anomalies that can be definite, and what that takes.

@@ -1,9 +1,9 @@
 //! The case that is drawn.
 
-use crate::facts::index::Slot;
 use crate::finding::Link;
 use crate::rules::description::Description;
-use perjury_history::KeyId;
+use perjury_model::records::Slot;
+use perjury_model::values::KeyId;
 
 pub(super) struct Case<'a> {
     pub(super) anomaly: &'a str,

@@ -5,15 +5,15 @@ use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::chain;
 use crate::causes::records::read_after;
 use crate::causes::records::slots;
-use crate::facts::Context;
-use crate::facts::index::Slot;
+use crate::context::Context;
 use crate::finding::diagram::{Cell, Mark};
 use crate::names;
 use crate::names::cause;
-use crate::observations::{Deletion, FIGURES};
 use crate::rules::description::Particulars;
 use crate::words;
-use perjury_history::KeyId;
+use perjury_model::records::Slot;
+use perjury_model::rows::{Deletion, FIGURES};
+use perjury_model::values::KeyId;
 
 /// How the label of the last event changes.
 enum Says {
@@ -237,7 +237,7 @@ fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
         names::DELETED_RECORD_READ => {
             let first = case.stated.promise;
             let is_it = |d: &&Deletion| d.ended == first && d.key == case.key;
-            let below = ctx.observed().deletions.iter().find(is_it)?.below?;
+            let below = ctx.deletions.iter().find(is_it)?.below?;
             let kept = damaged(offset?, below.saturating_sub(1), "deleted, but still there");
             let cells = vec![kept, plain(below, "where the log should start")];
             (Says::Also(format!(", although the log should start at offset {below}")), cells)
@@ -266,7 +266,7 @@ fn of_offsets(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<Conclus
 
 /// What is wrong with the last operation, where no excerpt of the log would add to that.
 fn remark(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<String> {
-    let is_answer = |row: usize| ctx.observed().ends.iter().any(|ends| ends.row == row);
+    let is_answer = |row: usize| ctx.ends.iter().any(|ends| ends.row == row);
     let first = case.stated.promise.unwrap_or(last);
     Some(match case.anomaly {
         names::PHANTOM_COMMIT => ", which no member had committed".into(),
@@ -297,7 +297,7 @@ fn remark(ctx: &Context<'_>, case: &Case<'_>, last: usize) -> Option<String> {
 
 /// Where the log began according to this row: an answer, the cluster's report, or a read from the beginning.
 fn log_start(ctx: &Context<'_>, case: &Case<'_>, row: usize) -> Option<i64> {
-    let answer = ctx.observed().ends.iter().find(|ends| ends.row == row && ends.key == case.key);
+    let answer = ctx.ends.iter().find(|ends| ends.row == row && ends.key == case.key);
     let reported = ctx.around.beginnings.iter().find(|(at, _)| *at == row).map(|(_, all)| all);
     let at_end = ctx.around.final_read.as_ref().filter(|read| read.end == row);
     let said = reported.or(at_end.map(|read| &read.beginnings)).and_then(|all| all.get(case.key));

@@ -5,10 +5,10 @@ use super::conclusion::passing;
 use super::sketch::{Drawn, Sketch, is_of_broker, row_of};
 use crate::causes::chain::RECEIVE;
 use crate::causes::faults;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::State;
 use crate::finding::{Finding, Step};
-use crate::observations::FaultPhrases;
+use crate::sentences::faults::FaultPhrases;
 
 /// In a larger cluster, brokers that took no part are left out.
 const BROKERS_MAX: usize = 5;

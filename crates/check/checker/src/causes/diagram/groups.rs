@@ -2,13 +2,13 @@
 
 use super::case::Case;
 use super::sketch::{Drawn, Moment, Sketch, is_of_broker};
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::State;
 use crate::names;
 use crate::names::cause;
-use crate::observations::{asked_offsets, moves};
-use perjury_history::{F, Kind};
-use perjury_model::groups::Assignment;
+use perjury_model::consumers::ownership::Assignment;
+use perjury_model::rows::{Op, asked_offsets, moves};
+use perjury_model::values::Kind;
 use std::collections::BTreeSet;
 
 /// The anomalies in which it matters who owned the topic-partition.
@@ -92,7 +92,7 @@ pub(super) fn offsets(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) 
                     format!("commits offset {offset} in generation {number}")
                 }
                 (Kind::Ok, _) => format!("commits offset {offset}"),
-                (Kind::Fail, _) if *ctx.history.f(row) == F::Txn => {
+                (Kind::Fail, _) if ctx.history.op(row) == Op::Txn => {
                     format!("aborts a transaction that would commit offset {offset}")
                 }
                 (Kind::Fail, _) => format!("fails to commit offset {offset}"),

@@ -14,7 +14,7 @@ mod sketch;
 mod transactions;
 
 use self::case::Case;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::Finding;
 use crate::finding::diagram::{Diagram, Mark};
 use crate::names::cause;

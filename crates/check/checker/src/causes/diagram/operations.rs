@@ -5,13 +5,13 @@ use super::sketch::{Drawn, Sketch, is_of_broker, row_of};
 use super::{conclusion, groups};
 
 use crate::causes::chain;
-use crate::cold::Gather;
-use crate::facts::Context;
-use crate::facts::index::Slot;
+use crate::context::Context;
 use crate::names;
-use crate::observations::{HIGH_WATERMARK, LAST_STABLE, Op, is_client};
 use crate::words;
-use perjury_history::{F, Kind};
+use perjury_model::cold::Gather;
+use perjury_model::records::Slot;
+use perjury_model::rows::{HIGH_WATERMARK, LAST_STABLE, Op, is_client};
+use perjury_model::values::Kind;
 use std::collections::BTreeSet;
 
 /// How many operations of a case are drawn.
@@ -127,7 +127,7 @@ fn reads(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) -> Option<()>
     let label = match named(ctx, case, &records) {
         Some((what, Some(offsets))) => format!("receives {what} at {offsets}"),
         Some((what, None)) => format!("receives {what}"),
-        None if *ctx.history.f(row) == F::Poll && ctx.is_ok(row) => "receives nothing".to_owned(),
+        None if ctx.history.op(row) == Op::Poll && ctx.is_ok(row) => "receives nothing".to_owned(),
         None => return None,
     };
     let (log, consumer) = (sketch.part(case.key), sketch.client("consumer", row));
@@ -161,7 +161,7 @@ pub(super) fn answer_about_ends(
     case: &Case<'_>,
     row: usize,
 ) -> Option<()> {
-    let all = &sketch.ctx.observed().ends;
+    let all = &sketch.ctx.ends;
     let mut ends = all.iter().find(|ends| ends.row == row && ends.key == case.key)?.clone();
     match case.anomaly {
         names::LOST_HEAD | names::DELETED_RECORD_READ if ends.beginning.is_some() => {
@@ -181,7 +181,7 @@ pub(super) fn answer_about_ends(
 }
 
 fn deletion(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) -> Option<()> {
-    let all = &sketch.ctx.observed().deletions;
+    let all = &sketch.ctx.deletions;
     let deletion = all.iter().find(|one| one.ended == Some(row) && one.key == case.key)?;
     let label = match deletion.below {
         Some(below) => format!("asks to delete the records below offset {below}"),

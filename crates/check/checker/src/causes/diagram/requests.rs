@@ -2,7 +2,7 @@
 
 use super::failover;
 use super::sketch::{PROXY, Sketch, is_of_broker};
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::{Diagram, Mark, State};
 use crate::finding::{Finding, Link, Step};
 

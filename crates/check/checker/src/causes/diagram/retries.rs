@@ -3,7 +3,7 @@
 use super::case::Case;
 use super::conclusion::{copies, copies_excerpt};
 use super::sketch::{Drawn, Sketch, is_of_broker};
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::names;
 use crate::names::cause;

@@ -2,13 +2,13 @@
 
 use crate::causes::chain::PRODUCER;
 use crate::causes::{chain, faults};
-use crate::cold::Order;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::{Cell, Diagram, Event, Excerpt, Lane, Mark, Period, State};
 use crate::finding::{Link, Step};
-use crate::observations::FaultPhrases;
+use crate::sentences::faults::FaultPhrases;
 use crate::words;
-use perjury_model::faults::Fault;
+use perjury_model::brokers::faults::Fault;
+use perjury_model::cold::Order;
 use std::ops::RangeInclusive;
 
 /// Values and names come from the history, and may be of any length.

@@ -5,15 +5,14 @@ use super::conclusion::passing;
 use super::operations::answer_about_ends;
 use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::chain;
-use crate::cold::Order;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::{Mark, State};
 use crate::names;
 use crate::names::cause;
-use crate::observations::says_transaction_ended;
-use crate::observations::writes_count;
 use crate::words;
-use perjury_history::{KeyId, Kind};
+use perjury_model::cold::Order;
+use perjury_model::rows::says_transaction_ended;
+use perjury_model::values::{KeyId, Kind};
 use std::collections::BTreeMap;
 
 /// How many topic-partitions of a torn transaction are drawn.
@@ -50,9 +49,9 @@ pub(super) fn find(ctx: &Context<'_>, case: &Case<'_>) -> Option<Transaction> {
         }
         _ => return None,
     };
-    let f = ctx.history.f(row);
-    let is_atomic = writes_count(f) && ctx.promises.config.transactional == Some(true);
-    (is_atomic && ctx.promises.atomic(f) && ctx.index.is_data_completion(row)).then_some(())?;
+    let op = ctx.history.op(row);
+    let is_atomic = op.writes() && ctx.promises.config.transactional == Some(true);
+    (is_atomic && ctx.promises.atomic(op) && ctx.index.is_data_completion(row)).then_some(())?;
     let mut parts = parts(ctx, row);
     parts.order_by(|a, b| {
         let rank = |part: &Part| (part.key != key, part.read.is_none());

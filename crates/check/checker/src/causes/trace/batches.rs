@@ -1,10 +1,10 @@
 //! The batches of a case in the brokers' segments. Every number is one that `kafka-dump-log` prints.
 
 use crate::causes::diagram::requests::Told;
-use crate::cold::Order;
 use crate::finding::diagram::{Cell, Excerpt, Mark};
 use crate::finding::{Link, Step};
-use perjury_history::trace::{Batch, Marker, Record, Request, Trace};
+use perjury_model::cold::Order;
+use perjury_model::values::trace::{Batch, Marker, Record, Request, Trace};
 use perjury_report::finding::Dump;
 
 /// A record in a few words. Its key matters where another record of the case has the same.

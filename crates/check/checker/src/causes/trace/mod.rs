@@ -7,15 +7,15 @@ mod batches;
 mod requests;
 
 use super::diagram::requests::{Told, draw};
-use crate::cold::Order;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::Mark;
 use crate::finding::{Finding, Link, Step};
-use crate::observations::{Op, says_transaction_ended};
 use crate::rules::description::Description;
 use crate::words;
-use perjury_history::Kind;
-use perjury_history::trace::{About, Body, Case, Logged, Trace};
+use perjury_model::cold::Order;
+use perjury_model::rows::{Op, says_transaction_ended};
+use perjury_model::values::Kind;
+use perjury_model::values::trace::{About, Body, Case, Logged, Trace};
 
 /// Returns whether the history has a trace of this very case. Otherwise it does nothing.
 pub(super) fn retell(ctx: &Context<'_>, finding: &mut Finding, shown: &Description) -> bool {

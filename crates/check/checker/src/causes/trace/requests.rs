@@ -5,7 +5,7 @@ use crate::causes::diagram::requests::{Delay, Told};
 use crate::finding::diagram::Mark;
 use crate::finding::{Link, Step};
 use crate::words;
-use perjury_history::trace::{About, Body, Fetch, Produce, Request, Trace};
+use perjury_model::values::trace::{About, Body, Fetch, Produce, Request, Trace};
 
 const SLOW_NS: i64 = 250_000_000;
 

@@ -1,11 +1,11 @@
 //! The clauses of the Kafka contract.
 
 use crate::catalogue::{Budget, Clause};
-use crate::facts::excuse::{Excuse, Need, Ruling};
-use crate::facts::promises::Promises;
-use crate::facts::suspicions::writes;
 use crate::report::Judgement::{self, Allowed, Unspecified, Violation};
 use perjury_history::{Acks, IsolationLevel};
+use perjury_model::excuses::excuse::{Excuse, Need, Ruling};
+use perjury_model::producers::excuses;
+use perjury_model::settings::promises::Promises;
 
 fn ruling(judgement: Judgement, rule: impl Into<String>) -> Ruling {
     Ruling { judgement, rule: rule.into(), need: None, lookalike: None }
@@ -410,7 +410,7 @@ fn send_order_between(p: &Promises) -> Ruling {
 }
 
 fn send_order_within(p: &Promises) -> Ruling {
-    if let Some(excuse) = writes::overtaken(p) {
+    if let Some(excuse) = excuses::overtaken(p) {
         return excuse.ruling();
     }
     // With acks=1 records may be lost, and those that stay keep their order.

@@ -8,10 +8,10 @@ mod clauses;
 mod jepsen;
 
 use crate::catalogue::{Clause, Entry};
-use crate::facts::excuse::Ruling;
-use crate::facts::promises::Promises;
 use crate::options::{Contract, Options};
 use crate::report::Judgement;
+use perjury_model::excuses::excuse::Ruling;
+use perjury_model::settings::promises::Promises;
 
 /// Judges anomalies by the contract that the caller chose.
 #[derive(Debug, Clone, Copy)]

@@ -1,0 +1,5 @@
+//! The figures of a report.
+
+pub(crate) mod availability;
+pub(crate) mod counts;
+pub(crate) mod survey;

@@ -1,0 +1,5 @@
+//! Whether the cluster and its clients worked again after faults.
+
+pub mod control;
+pub mod elections;
+pub mod stalls;

@@ -1,0 +1,39 @@
+//! What the error of an operation says about its outcome. The meanings are in [`perjury_history::ErrorMeaning`].
+
+use super::recording::Recording;
+use perjury_history::{Kind, OpError};
+
+/// Whether a request of a Kafka client may have taken effect although it ended with this error.
+pub(crate) fn leaves_open(error: &OpError) -> bool {
+    error.meaning().is_ambiguous_in_kafka()
+}
+
+/// Whether an operation certainly had no effect.
+pub fn has_failed(history: &Recording<'_>, row: usize) -> bool {
+    history.kind(row) == Kind::Fail && history.error(row).is_none_or(|error| !leaves_open(error))
+}
+
+/// Whether an idempotent producer cannot continue after this error.
+pub fn ends_producer(error: &OpError) -> bool {
+    error.ends_producer()
+}
+
+/// Whether a coordinator refused a request because its transaction had ended.
+pub fn says_transaction_ended(error: &OpError) -> bool {
+    error.says_transaction_ended()
+}
+
+/// Whether Java's producer gave up on a batch at its delivery timeout. It has the same code for other timeouts.
+pub fn says_batch_expired(error: &OpError) -> bool {
+    error.message.contains("ms has passed since batch creation")
+}
+
+/// Whether an operation may have waited for a timeout before it ended with this error.
+pub fn may_be_timeout(error: &OpError) -> bool {
+    leaves_open(error) || error.code == "client-stuck"
+}
+
+/// Whether a workload aborted or abandoned its transaction on purpose.
+pub fn is_intended(error: &OpError) -> bool {
+    matches!(error.code.as_str(), "aborted" | "crashed")
+}
