@@ -125,6 +125,8 @@ pub trait Events {
     fn overtaken(&self, offset: i64, after: i64) -> Option<i64>;
     /// The delivery count of the nearest lower and higher offsets that were delivered, if one poll brought both first, with the same.
     fn count_on_both_sides(&self, offset: i64) -> Option<u64>;
+    /// Whether this holds for the deliveries of this offset or of one shortly below it, in a log that keeps its records.
+    fn any_up_to(&self, offset: i64, is_it: &dyn Fn(&[Delivery]) -> bool) -> bool;
 }
 
 /// What became of a record in the end.
@@ -151,6 +153,8 @@ pub enum Breach<'a> {
     HeldTwice(&'a Delivery, &'a Delivery),
     /// It was acquired after its last delivery.
     BeyondLimit(&'a Delivery),
+    /// It was acquired after a confirmed release, and its count did not rise: the released delivery, and the later one.
+    Uncounted(&'a Delivery, &'a Delivery),
 }
 
 /// A breach, and the move that may explain it after all.
@@ -186,6 +190,33 @@ impl<'a> Record<'a> {
             (_, Some(_)) => State::Passed,
             (_, None) => State::Open,
         }
+    }
+
+    /// Whether the member still held the record when the broker took its acknowledgement. A broker confirms anything below the start
+    /// offset, so the confirmation shows that only if this record or a lower one cannot have been final.
+    fn was_held(&self, one: &Delivery, limits: Limits, events: &dyn Events) -> bool {
+        let Some(Answer { asked, ended: Some((row, time)), reply: Reply::Confirmed, .. }) =
+            one.answer
+        else {
+            return false;
+        };
+        events.any_up_to(self.offset, &|all| {
+            let mut settlements = all.iter().filter_map(Delivery::settling);
+            let last = all.iter().filter(|own| own.row < row).max_by_key(|own| own.count);
+            // Another member may have one more delivery in a response that it has not returned yet.
+            let has_deliveries_left = |last: &Delivery| {
+                let unseen = events.unseen_deliveries(last.not_before, time);
+                last.count.saturating_add(unseen).saturating_add(1) < limits.deliveries
+            };
+            settlements.all(|other| other.asked == asked || other.asked > row)
+                && last.is_some_and(has_deliveries_left)
+        })
+    }
+
+    /// Whether a leader can have forgotten a lock, or the delivery that took it, between two times.
+    fn may_lose_lock(&self, from: i64, to: i64, events: &dyn Events) -> bool {
+        (events.has_election(from, to) && events.has_former_leader(self.sent, from, to))
+            || events.has_lost_connection(from, to)
     }
 
     fn passed_over(&self, limits: Limits, events: &dyn Events) -> Option<Suspicion<'a>> {
@@ -263,12 +294,58 @@ impl<'a> Record<'a> {
             one.answer.filter(|answer| matches!(answer.reply, Reply::Confirmed | Reply::Refused))
         };
         let (answer, _) = in_session(first).zip(in_session(second))?;
+        if first.member == second.member || answer.asked < second.row {
+            return None;
+        }
+        let breach = Breach::HeldTwice(first, second);
+        // Nobody holds a record that is final, whatever became of the locks.
+        let was_held_after = |settled: &Delivery, held: &Delivery| {
+            let ended =
+                settled.settling().filter(|_| settled.is_confirmed()).and_then(|own| own.ended);
+            ended.zip(held.answer).is_some_and(|((row, _), later)| row < later.asked)
+                && self.was_held(held, limits, events)
+        };
+        if was_held_after(first, second) || was_held_after(second, first) {
+            return Some((breach, None));
+        }
         let (from, to) = (first.not_before.min(second.not_before).max(self.sent), second.received);
-        let is_locked =
-            to.saturating_sub(from) < limits.lock.min(first.timeout) && second.row < answer.asked;
-        let may_be_lost = || events.has_election(from, to) || events.has_lost_connection(from, to);
-        (is_locked && first.member != second.member)
-            .then(|| (Breach::HeldTwice(first, second), may_be_lost().then_some(&LOCK_LOST)))
+        // The delivery after an expired lock has a higher count.
+        let is_locked = to.saturating_sub(from) < limits.lock.min(first.timeout)
+            || (first.count == second.count && first.count > 0);
+        is_locked.then(|| (breach, self.may_lose_lock(from, to, events).then_some(&LOCK_LOST)))
+    }
+
+    fn uncounted(
+        &self,
+        [first, again]: &'a [Delivery; 2],
+        limits: Limits,
+        events: &dyn Events,
+    ) -> Option<Suspicion<'a>> {
+        let release =
+            first.answer.filter(|_| first.is_confirmed() && first.settling().is_none())?;
+        let (_, released) = release.ended.filter(|_| release.asked < again.row)?;
+        if !(1..=first.count).contains(&again.count) {
+            return None;
+        }
+        // A confirmed release has stored its count for every later leader, and a deposed leader cannot store one.
+        let is_new = again.not_before > released
+            && !events.has_former_leader(self.sent, again.not_before, again.received);
+        // The member may have acknowledged a newer delivery, which its client had fetched ahead.
+        let next = self.deliveries.iter().find(|one| one.row > again.row);
+        let has_newer =
+            next.is_some_and(|one| one.member == again.member && one.count > first.count);
+        let were_held = !has_newer
+            && self.was_held(first, limits, events)
+            && self.was_held(again, limits, events);
+        let breach = Breach::Uncounted(first, again);
+        if is_new || were_held {
+            return Some((breach, None));
+        }
+        // A client may return a response with a lower count after its lock has expired.
+        let from = first.not_before.min(again.not_before).max(self.sent);
+        (again.count == first.count).then(|| {
+            (breach, self.may_lose_lock(from, again.received, events).then_some(&LOCK_LOST))
+        })
     }
 
     fn beyond_limit(&self, limits: Limits, events: &dyn Events) -> Option<Suspicion<'a>> {
@@ -301,6 +378,10 @@ pub fn breaches<'a>(
             .array_windows()
             .filter_map(|pair| record.held_twice(pair, limits, events)),
     );
-    all.extend(record.beyond_limit(limits, events));
+    // A count that does not rise leads beyond the limit, so a record has one of these at most.
+    let pairs = record.deliveries.array_windows();
+    let uncounted = pairs.filter_map(|pair| record.uncounted(pair, limits, events));
+    let excess = record.beyond_limit(limits, events).into_iter().chain(uncounted);
+    all.extend(excess.min_by_key(|(_, by)| by.is_some()));
     all
 }

@@ -10,9 +10,14 @@ use perjury_model::points::Points;
 use perjury_model::{Answer, Period};
 use perjury_report::words;
 use perjury_spec::moves::LOCK_EXPIRY;
-use perjury_spec::share::{self, Acknowledged, Breach, Events, Limits, Record, Reply, State};
+use perjury_spec::share::{
+    self, Acknowledged, Breach, Delivery, Events, Limits, Record, Reply, State,
+};
 use std::cell::Cell;
 use std::collections::BTreeMap;
+
+/// How many records below an acknowledged one are asked whether they held the start offset back.
+const LOWER_MAX: usize = 100;
 
 /// An acknowledged record.
 #[derive(Debug, Clone, Copy)]
@@ -77,6 +82,56 @@ pub(crate) fn breaches<'c>(
             };
             (one, breach, by.map(|by| Excuse::by(&[by], event(by))).or_else(removed))
         })
+    })
+}
+
+/// How far a log can have come, by the final read. A share group goes on after that.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LogEnd {
+    /// The row in which the final read began.
+    begin: usize,
+    before: i64,
+    after: Option<i64>,
+}
+
+impl LogEnd {
+    pub(crate) fn of(ctx: &Context<'_>, id: KeyId) -> Option<LogEnd> {
+        let read = ctx.around.final_read.as_ref().filter(|read| read.completed)?;
+        let (table, before) = (ctx.index.key(id), *read.targets.get(&ctx.key(id))?);
+        let is_settled = |slot| {
+            table.writer(slot).is_some_and(|row| row < read.begin && ctx.is_ok(row))
+                || table.first_offset(slot).is_some_and(|offset| offset < before)
+        };
+        // The other records may be appended later, each once if their producers are idempotent. Markers take offsets too.
+        let more = i64::try_from(table.slots().filter(|slot| !is_settled(*slot)).count()).ok()?;
+        let is_bounded =
+            (more == 0 || ctx.promises.is_idempotent()) && !table.producers.has_transactions;
+        let after = is_bounded.then(|| before.saturating_add(more));
+        Some(LogEnd { begin: read.begin, before, after })
+    }
+
+    /// The highest end that the log can have had in this row.
+    pub(crate) fn at(self, row: usize) -> Option<i64> {
+        if row < self.begin { Some(self.before) } else { self.after }
+    }
+}
+
+/// The first of these rising start offsets that was beyond the end of its log when it was reported, with its row.
+pub(crate) fn start_beyond_the_log(
+    ctx: &Context<'_>,
+    id: KeyId,
+    starts: &[(usize, i64)],
+) -> Option<(usize, i64)> {
+    let (table, end) = (ctx.index.key(id), LogEnd::of(ctx, id));
+    let read_until = ctx.around.final_read.as_ref().map_or(0, |read| read.end);
+    let (mut place, mut last_sent) = (0, None);
+    starts.iter().copied().find(|&(row, start)| {
+        let below = place..table.index_from(start);
+        place = below.end;
+        let received = below.map(|at| table.picked_at(at)).filter(|slot| table.was_polled(*slot));
+        last_sent = received.map(|slot| table.sent_at(slot)).fold(last_sent, Option::max);
+        (last_sent > Some(row) || end.and_then(|end| end.at(row)).is_some_and(|end| start > end))
+            && !ctx.may_be_cut(Some(id), row.max(read_until).max(last_sent.unwrap_or(0)))
     })
 }
 
@@ -300,6 +355,14 @@ impl Events for Partition<'_> {
         let (lower, higher) =
             (all.range(..offset).next_back()?.1.first()?, all.range(offset..).next()?.1.first()?);
         ((lower.row, lower.count) == (higher.row, higher.count)).then_some(lower.count)
+    }
+
+    fn any_up_to(&self, offset: i64, is_it: &dyn Fn(&[Delivery]) -> bool) -> bool {
+        let own = self.ctx.history.deliveries.partitions.get(self.key);
+        // A group's start offset follows the start of the log.
+        own.filter(|_| !self.ctx.is_removing).is_some_and(|own| {
+            own.records.range(..=offset).rev().take(LOWER_MAX).any(|(_, all)| is_it(all))
+        })
     }
 
     fn unseen_deliveries(&self, from: i64, to: i64) -> u64 {

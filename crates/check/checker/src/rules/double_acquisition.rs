@@ -3,7 +3,8 @@
 //!
 //! # How it is found
 //! By the states of each record (`perjury_spec::share`): one case for each delivery that returns before the member with the previous one
-//! has begun to acknowledge it, and so soon that neither a lock nor a request can have timed out.
+//! has begun to acknowledge it, if no lock can have expired: it came too soon for that, or it has the same count, or the broker confirmed
+//! that one member still held the record after the other had settled it.
 
 use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::facts::Context;

@@ -1,9 +1,9 @@
 //! # What it is
-//! A share group delivers a record that has used up its deliveries (KIP-932).
+//! A share group delivers a record that has used up its deliveries, or does not count a delivery (KIP-932).
 //!
 //! # How it is found
-//! By the states of each record (`perjury_spec::share`): one case for each record with a delivery count above the limit, or with a delivery
-//! after as many confirmed releases as the limit.
+//! By the states of each record (`perjury_spec::share`): one case for each record with a delivery count above the limit, with a delivery
+//! after as many confirmed releases as the limit, or with a count that did not rise after a confirmed release.
 
 use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
 use crate::facts::Context;
@@ -29,17 +29,32 @@ pub(super) const RULE: Rule = Rule {
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new(ctx, RULE);
     for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
-        let Breach::BeyondLimit(one) = breach else { continue };
+        let (released, one) = match breach {
+            Breach::BeyondLimit(one) => (None, one),
+            Breach::Uncounted(released, one) => (Some(released), one),
+            _ => continue,
+        };
+        let confirmed = released.and_then(|own| Some((own.answer?.ended?.0, own.count)));
+        let rows = [confirmed.map_or(sent, |(row, _)| row), one.row];
         tally.add(
-            Case::new(one.row, ctx.key_named(key), &[sent, one.row])
-                .offset(Some(offset))
-                .excuse(excuse),
-            (key, offset, sent, one),
+            Case::new(one.row, ctx.key_named(key), &rows).offset(Some(offset)).excuse(excuse),
+            (key, offset, rows, confirmed.map(|(_, count)| count), one.count),
         );
     }
-    tally.told(move |(key, offset, sent, one)| {
-        let (limit, poll) = (sharing::limits(ctx).deliveries, ctx.op(one.row));
-        let text = format!("Offset {offset} of {key} had used up its deliveries (group.share.delivery.count.limit={limit}), and {poll} received it again with the count {}.", one.count);
-        ctx.note(Some(key), Some(offset), [sent, one.row], text)
+    tally.told(move |(key, offset, rows @ [first, poll], released, count)| {
+        let before = match released {
+            Some(released) => {
+                format!("was released by {} with the delivery count {released}", ctx.op(first))
+            }
+            None => format!(
+                "had used up its deliveries (group.share.delivery.count.limit={})",
+                sharing::limits(ctx).deliveries
+            ),
+        };
+        let text = format!(
+            "Offset {offset} of {key} {before}, and {} received it again with the count {count}.",
+            ctx.op(poll)
+        );
+        ctx.note(Some(key), Some(offset), rows, text)
     })
 }

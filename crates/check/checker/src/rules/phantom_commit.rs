@@ -15,7 +15,8 @@
 //! received. A manual change to the group or its offsets explains any offset. A case is also not sound if the group may have had
 //! members that are not in the history.
 //!
-//! The start offset of a share group is a case if it is beyond the end of a log that nothing can have truncated.
+//! The start offset of a share group is a case if it is beyond the end of a log that nothing can have truncated: beyond a record that
+//! was sent only afterwards, or beyond what the final read found and what may have been appended since.
 
 use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
@@ -27,6 +28,7 @@ use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, unknown_members};
 use crate::facts::lookups::rows_in;
 use crate::facts::risks::Rows;
+use crate::facts::sharing::start_beyond_the_log;
 use crate::observations::{Committed, Op, asked_offsets};
 use crate::report::Example;
 use perjury_history::{Claim, F, IsolationLevel, Kind};
@@ -183,14 +185,10 @@ struct StartOffset<'c> {
 
 /// The start offsets of the share group that are beyond the end of the log. No acknowledgement can have moved them there.
 fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let Some(read) = ctx.around.final_read.as_ref().filter(|read| read.completed) else {
-        return Cases::default();
-    };
     let mut tally = Tally::new(ctx, RULE);
     for (key, partition) in &ctx.history.deliveries.partitions {
-        let Some((id, &end)) = ctx.key_named(key).zip(read.targets.get(key)) else { continue };
-        let beyond = partition.starts.iter().find(|(row, start)| *row < read.begin && *start > end);
-        if let Some(&(row, offset)) = beyond.filter(|_| !ctx.may_be_cut(Some(id), read.end)) {
+        let Some(id) = ctx.key_named(key) else { continue };
+        if let Some((row, offset)) = start_beyond_the_log(ctx, id, &partition.starts) {
             let start = StartOffset { key, row, offset };
             tally.add(Case::new(row, id, &[row]).offset(Some(offset)), start);
         }

@@ -19,6 +19,7 @@ use crate::facts::Context;
 use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::index::{KeyIndex, Sign, Slot};
+use crate::facts::sharing::LogEnd;
 use crate::observations::{Op, Recorder, peeked, topic_of, unplaced_keys};
 use crate::report::Example;
 use perjury_history::Claim;
@@ -162,7 +163,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 
 /// What a share group received where the log has nothing. Another record at that offset would be a case of `inconsistent-offsets`.
 fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (mut tally, mut seen) = (Tally::new(ctx, RULE), BTreeSet::new());
+    let (mut tally, mut seen, mut ends) = (Tally::new(ctx, RULE), BTreeSet::new(), BTreeMap::new());
     let polls = ctx.observed().peeks.iter().filter(|row| {
         ctx.history.op(**row) == Op::ShareFetch && ctx.history.recorder == Recorder::Perjury
     });
@@ -173,9 +174,8 @@ fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             continue;
         };
         let slot = ctx.history.value_id(&value).and_then(|value| key.slot_of(value));
-        let read = ctx.around.final_read.as_ref().filter(|read| read.completed && row < read.begin);
-        let is_beyond_end =
-            read.and_then(|read| read.targets.get(name)).is_some_and(|end| offset >= *end);
+        let end = ends.entry(id).or_insert_with(|| LogEnd::of(ctx, id));
+        let is_beyond_end = end.and_then(|end| end.at(row)).is_some_and(|end| offset >= end);
         let is_unsent = slot.and_then(|slot| sender(key, slot)).is_none();
         if key.slot_at_offset(offset).is_none()
             && (is_unsent || is_beyond_end)

@@ -33,8 +33,9 @@ pub const DOUBLE_ACQUISITION: Entry = Entry {
     clause: Clause::ShareDelivery,
     meaning: "A member of a share group received a record that was locked for another.",
     impact: "Two workers do the same work at the same time.",
-    how: "Perjury looks for two deliveries of a record with no acknowledgement between them. Both must occur within one lock duration of \
-          the earliest time at which the record can have been acquired. A new leader or a lost connection ends a lock early.",
+    how: "Perjury looks for two deliveries of a record with no acknowledgement between them, which have the same count or occur within \
+          one lock duration. A new leader or a lost connection excuses them, unless the broker confirmed that one member still held the \
+          record after the other had settled it.",
     causes: &[
         "two fetches that acquire a record at once",
         "a session that is released while its member lives",
@@ -47,13 +48,16 @@ pub const DOUBLE_ACQUISITION: Entry = Entry {
 /// A record that is delivered too often.
 pub const EXCESS_DELIVERY: Entry = Entry {
     name: "excess-delivery",
-    counted: ("record delivered beyond its limit", "records delivered beyond their limit"),
-    title: "a share group delivered a record beyond its limit",
+    counted: (
+        "record delivered more often than allowed or counted",
+        "records delivered more often than allowed or counted",
+    ),
+    title: "a share group delivered a record more often than allowed or counted",
     origin: Origin::Perjury,
     clause: Clause::ShareDelivery,
-    meaning: "A share group delivered a record again after the record had reached group.share.delivery.count.limit.",
+    meaning: "A share group delivered a record again after the record had reached group.share.delivery.count.limit, or without raising its delivery count.",
     impact: "A record that no worker can process comes back for ever.",
-    how: "Perjury compares the limit with the broker's delivery count, and with the number of releases that the broker confirmed.",
+    how: "Perjury compares the limit with the broker's delivery count, and with the number of releases that the broker confirmed. After such a release, the count must rise.",
     causes: &[
         "a delivery count that is not raised, or not stored",
         "a release that does not check the limit",

@@ -3,12 +3,14 @@
 mod bugs;
 mod irrelevant;
 mod plants;
+mod share;
 mod violations;
 
 use super::{RECORDINGS, Recording};
 use perjury_checker::{Options, Report, check};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
+use rand::seq::SliceRandom;
 use serde_json::Value;
 use std::fmt::Write;
 use std::fs;
@@ -28,6 +30,12 @@ fn rng_for(name: &str) -> StdRng {
         seed.wrapping_mul(31).wrapping_add(byte.into())
     });
     StdRng::seed_from_u64(seed)
+}
+
+/// Judging a place may take a pass over all rows. So the first that fits is taken from a random order, instead of judging all.
+fn shuffled<T>(mut places: Vec<T>, rng: &mut StdRng) -> Vec<T> {
+    places.shuffle(rng);
+    places
 }
 
 /// The files with this ending in a folder and below it.
@@ -84,9 +92,13 @@ impl Recording {
 
     /// The report, checked in this process.
     fn checked(&self) -> Report {
+        self.checked_with(&Options { threads: 1, ..Options::default() })
+    }
+
+    fn checked_with(&self, options: &Options) -> Report {
         let history =
             perjury_history::formats::read_any(self.text().as_bytes(), "h.jsonl", None).unwrap();
-        check(&history, &Options { threads: 1, ..Options::default() })
+        check(&history, options)
     }
 
     /// Keeps it for whoever looks into a failure.

@@ -2,9 +2,9 @@
 
 use super::super::planted::{Damage, intact, plant, polls_of};
 use super::super::{Record, acknowledged, items, sent};
-use super::{Recording, SECOND, time};
+use super::{Recording, SECOND, shuffled, time};
 use rand::rngs::StdRng;
-use rand::seq::{IteratorRandom, SliceRandom};
+use rand::seq::IteratorRandom;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ impl Places {
     }
 }
 
-pub(super) const ALL: [(&str, Plant); 17] = [
+pub(super) const ALL: [(&str, Plant); 14] = [
     ("lost record", |run, places, rng| of_record(run, places, rng, Damage::Loss)),
     ("record that is lost later", |run, places, rng| of_record(run, places, rng, Damage::LateLoss)),
     ("duplicate", |run, places, rng| of_record(run, places, rng, Damage::Duplicate)),
@@ -49,11 +49,6 @@ pub(super) const ALL: [(&str, Plant); 17] = [
     ("empty lookup by time", |run, _, rng| empty_lookup(run, rng)),
     ("undone deletion", |run, _, rng| undone_deletion(run, rng)),
     ("broker crash", |run, _, rng| crash(run, rng)),
-    ("share record that is delivered after its acceptance", |run, _, rng| {
-        delivered_again(run, rng)
-    }),
-    ("share record that is archived by its release", |run, _, rng| archived_by_release(run, rng)),
-    ("share group that starts beyond the log", |run, _, rng| starts_beyond_the_log(run, rng)),
 ];
 
 impl Recording {
@@ -125,12 +120,6 @@ impl Recording {
         };
         !self.0.iter().filter(is_own).skip(1).any(is_near) && !self.0.iter().any(ends_it)
     }
-}
-
-/// Judging a place may take a pass over all rows. So the first that fits is taken from a random order, instead of judging all.
-fn shuffled<T>(mut places: Vec<T>, rng: &mut StdRng) -> Vec<T> {
-    places.shuffle(rng);
-    places
 }
 
 /// The members of a row's value by their names.
@@ -318,98 +307,5 @@ fn crash(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
         row("node-up", json!({"node": node})),
     ];
     run.0.splice(at..at, rows);
-    Some(at)
-}
-
-/// The offsets that confirmed acknowledgements settled in this way, each with the position of its row and its partition.
-fn settled(run: &Recording, how: &str) -> Vec<(usize, String, Value)> {
-    let of_row = |at: usize| {
-        fields(&run.0[at]).flat_map(move |(key, all)| {
-            items(&all[how]).map(move |offset| (at, key.clone(), offset.clone()))
-        })
-    };
-    run.done("share-acknowledge").flat_map(of_row).collect()
-}
-
-fn delivered_again(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
-    let mut last_fetches = BTreeMap::new();
-    for at in run.done("share-fetch") {
-        last_fetches.extend(
-            fields(&run.0[at]).map(|(key, _)| (key.clone(), time(&run.0[run.invocation(at)]))),
-        );
-    }
-    let is_early =
-        |(at, key, _): &(usize, String, Value)| last_fetches[key] > time(&run.0[*at]) + SECOND;
-    // A leader that was deposed while it was paused may still deliver the record, and a member may hold that response for a while.
-    let pauses = Vec::from_iter(
-        run.0.iter().filter(|row| row["f"] == "pause" && row["process"] == "nemesis").map(time),
-    );
-    let is_certain = |(at, key, _): &(usize, String, Value)| {
-        pauses.iter().all(|pause| (pause - time(&run.0[*at])).abs() > 11 * SECOND)
-            || run.has_steady_leader(key, *at)
-    };
-    let accepted = settled(run, "accept").into_iter().filter(is_early).sample(rng, 50);
-    let (accepted, key, offset) = shuffled(accepted, rng).into_iter().find(is_certain)?;
-    let delivery = |row: &Value| {
-        let at = items(&row["value"][&key]).position(|record| record[0] == offset)?;
-        Some((row["value"][&key][at].clone(), row["deliveries"][&key][at].as_i64()?))
-    };
-    let (record, count) = run.0[..accepted].iter().rev().find_map(delivery)?;
-    // A fetch that a member has made ahead may be older than the acceptance.
-    let is_later = |at: &usize| {
-        time(&run.0[run.invocation(*at)]) > time(&run.0[accepted]) + SECOND
-            && run.0[*at]["value"][&key].is_array()
-    };
-    let at = run.done("share-fetch").find(is_later)?;
-    run.0[at]["value"][&key].as_array_mut()?.insert(0, record);
-    run.0[at]["deliveries"][&key].as_array_mut()?.insert(0, json!(count + 1));
-    Some(at)
-}
-
-/// Nobody receives a record after its release, and the group's start offset passes it.
-fn archived_by_release(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
-    // After several deliveries, a few lost ones may take a record to the delivery limit, where it is archived rightly.
-    let mut seen = BTreeSet::new();
-    let firsts = settled(run, "release")
-        .into_iter()
-        .filter(|(_, key, offset)| seen.insert((key.clone(), offset.as_i64())));
-    // Further faults, and dropped responses to fetches in particular, may use up its deliveries too.
-    let drops =
-        run.0.iter().rfind(|row| row["api"] == "ShareFetch").map_or(0, |row| time(row) + SECOND);
-    let is_passed_before_next_fault = |(at, key, offset): &(usize, String, Value)| {
-        let mut later = run.0[*at..].iter().take_while(|row| row["value"]["phase"] != "inject");
-        later.any(|row| row["f"] == "share-state" && row["value"][key].as_i64() > offset.as_i64())
-    };
-    let some = firsts.filter(|(at, ..)| time(&run.0[*at]) > drops).sample(rng, 50);
-    let (released, key, offset) =
-        shuffled(some, rng).into_iter().find(is_passed_before_next_fault)?;
-    let is_again = |row: &Value| {
-        row["f"] == "share-fetch" && items(&row["value"][&key]).any(|record| record[0] == offset)
-    };
-    let again = released + run.0[released..].iter().position(is_again)?;
-    // The next member may have received it before the release was confirmed.
-    for row in &mut run.0[again..] {
-        let is_fetch = row["f"] == "share-fetch";
-        let place = items(&row["value"][&key]).position(|record| record[0] == offset);
-        if let Some(place) = place.filter(|_| is_fetch) {
-            row["deliveries"][&key].as_array_mut()?.remove(place);
-        }
-        match row.get_mut("value").and_then(|value| value.get_mut(&key)) {
-            Some(Value::Array(records)) if is_fetch => records.retain(|record| record[0] != offset),
-            Some(Value::Object(all)) => all
-                .values_mut()
-                .filter_map(Value::as_array_mut)
-                .for_each(|offsets| offsets.retain(|one| *one != offset)),
-            _ => {}
-        }
-    }
-    Some(released)
-}
-
-fn starts_beyond_the_log(run: &mut Recording, rng: &mut StdRng) -> Option<usize> {
-    let at =
-        run.done("share-state").filter(|at| fields(&run.0[*at]).next().is_some()).choose(rng)?;
-    let key = fields(&run.0[at]).choose(rng)?.0.clone();
-    run.0[at]["value"][key] = json!(1_000_000);
     Some(at)
 }

@@ -11,8 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The share of each kind's plants that has to give a new finding, both during faults and in all.
 const PERCENT_MIN: usize = 95;
 /// Few recordings have a place for the kinds with these words, so they are planted this often in each.
-const RARE: [(&str, u64); 5] =
-    [("share", 20), ("deletion", 10), ("lookup", 6), ("commit", 2), ("owners", 2)];
+const RARE: [(&str, u64); 4] = [("deletion", 10), ("lookup", 6), ("commit", 2), ("owners", 2)];
 /// A bug with this cause or name does just what such a plant does, at any time, so nobody could tell the two apart.
 const SAME_AS_BUG: [(&str, &str); 10] = [
     ("aborted read", "aborted-records-served"),
