@@ -90,6 +90,13 @@ impl Commits {
         self.begun(row).into_iter().any(|commits| commits.exactly(OFFSET, offset).exists())
     }
 
+    /// The highest of these offsets that any commit has which was invoked before this row.
+    pub fn highest_within(&self, offsets: RangeInclusive<i64>, row: usize) -> Option<i64> {
+        let within =
+            self.begun(row).map(|all| all.within(OFFSET, *offsets.start(), *offsets.end()));
+        within.into_iter().filter_map(|all| Some(all.greatest(OFFSET)?.offset)).max()
+    }
+
     /// Whether a commit of a matching offset may have taken effect after the row `from`.
     pub fn has_since(&self, from: usize, offsets: RangeInclusive<i64>, row: usize) -> bool {
         let [known, unknown] =

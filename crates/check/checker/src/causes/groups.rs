@@ -87,8 +87,7 @@ fn lost_in(
     resumed: &Resumed<'_>,
     CoordinatorChange { new, .. }: CoordinatorChange<'_>,
 ) -> Option<Cause> {
-    let offset = resumed.offset.filter(|offset| resumed.commits.has(*offset, resumed.row));
-    let lost = Vec::from_iter(resumed.commits.lost_by(offset, resumed.row.min(new.row)));
+    let lost = Vec::from_iter(resumed.commits.lost_by(resumed.commit(), resumed.row.min(new.row)));
     let oldest = lost.iter().filter_map(|commit| ctx.history.time(commit.row)).min();
     match new
         .watermark
@@ -242,6 +241,8 @@ fn moved(
 struct Resumed<'c> {
     row: usize,
     offset: Option<i64>,
+    /// The lowest position that leads there. A consumer passes the offsets before its first record at which nobody received any.
+    lowest: Option<i64>,
     commits: &'c Commits,
     /// What its group may have committed last.
     committed: Option<Range>,
@@ -264,12 +265,24 @@ impl<'c> Resumed<'c> {
         };
         let (at, since, offset) = answer.or_else(start)?;
         let commits = observed.commits.get(at)?;
-        Some(Resumed { row, offset, commits, committed: commits.between(since, row) })
+        let after_last_received = || {
+            let table = ctx.index.key(case.key.filter(|_| answer.is_none())?);
+            let mut below = (0..table.index_from(offset?)).rev();
+            let last = below.find(|place| table.was_polled(table.picked_at(*place)))?;
+            table.offset_at(last).checked_add(1)
+        };
+        let lowest = after_last_received().or(offset);
+        Some(Resumed { row, offset, lowest, commits, committed: commits.between(since, row) })
     }
 
     /// Whether it resumed at an offset that its group had committed, or as if there were none.
     fn is_at_earlier_commit(&self) -> bool {
-        self.offset.is_none_or(|offset| offset == 0 || self.commits.has(offset, self.row))
+        self.offset.is_none_or(|offset| offset == 0) || self.commit().is_some()
+    }
+
+    /// The offset of that commit.
+    fn commit(&self) -> Option<i64> {
+        self.commits.highest_within(self.lowest?..=self.offset?, self.row)
     }
 }
 
@@ -278,7 +291,8 @@ pub(super) fn possible_causes_ahead(
     ctx: &Context<'_>,
     case: &CaseToExplain<'_>,
 ) -> Option<Vec<PossibleCause>> {
-    let Resumed { row, offset, commits, committed } = Resumed::of(ctx, case)?;
+    let resumed = Resumed::of(ctx, case)?;
+    let Resumed { row, offset, commits, committed, .. } = resumed;
     let (offset, table) = (offset?, ctx.index.key(case.key?));
     let before = table.index_from(offset).checked_sub(1).map(|place| table.picked_at(place));
     let was_sent = before.and_then(|slot| table.sent_at(slot)).is_some_and(|sent| sent < row);
@@ -292,7 +306,11 @@ pub(super) fn possible_causes_ahead(
         // The coordinator's replica may lag, so that its end is one record after the commit although the leader's is further.
         was_sent.then(|| possible(cause::END_OF_LOG_COMMITTED).undermining()),
     ];
-    Some(all.into_iter().flatten().collect())
+    // A commit of unknown outcome may take effect at any time. A position beyond it may still be behind the last confirmed commit.
+    let is_behind =
+        resumed.commit().is_some() && committed.is_some_and(|range| offset < range.high);
+    let behind = is_behind.then(|| possible_causes_behind(ctx, case)).flatten();
+    Some(all.into_iter().flatten().chain(behind.into_iter().flatten()).collect())
 }
 
 /// A position below the commit is an earlier commit, or none at all.

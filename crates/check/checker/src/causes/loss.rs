@@ -161,6 +161,9 @@ fn prove_before(
     if let Some(next) = place.successor.filter(|_| cause != cause::SERVED_UNCOMMITTED) {
         lost.extend(cut_with(ctx, placed, place.writer, next.time, next.start));
     }
+    if cause == cause::TAKEN_FOR_RETRY {
+        lost.extend(rest_of_batch(ctx, placed));
+    }
     let is_deletion = matches!(cause, cause::RETENTION | cause::BEGINNING_DELETED);
     let deleted = is_deletion.then(|| log.deleted_with(record.promised)).flatten();
     let deleted =
@@ -461,6 +464,25 @@ fn taken_for_retry(
         writer.node, record.name
     );
     Some(Explanation { cause: cause::TAKEN_FOR_RETRY, why, links: Vec::new() })
+}
+
+/// The records of the same producer that were acknowledged at the next offsets, and that nobody received. A response names only the first
+/// offset of a batch, so a batch that is longer than the older one also gets offsets of other producers' records.
+fn rest_of_batch(ctx: &Context<'_>, Placed { key, offset, slot }: Placed) -> Vec<Placed> {
+    let (table, history) = (ctx.index.key(key), ctx.history);
+    let producer =
+        |slot| table.writer(slot).map(|row| history.producer(row).ok_or(history.process(row)));
+    let is_next = |next: &Slot| {
+        producer(*next) == producer(slot)
+            && table.sent_at(*next) < table.writer(slot)
+            && !table.was_polled(*next)
+            && ctx.stored_copies(key, *next).event().is_none()
+    };
+    let at = |offset| {
+        let slot = slots(ctx, key, offset, None).into_iter().find(is_next)?;
+        Some(Placed { key, offset, slot })
+    };
+    (offset..=i64::MAX).skip(1).map_while(at).collect()
 }
 
 /// The first promise: an acknowledgement or a read.

@@ -11,8 +11,8 @@ use super::Proof;
 use super::case::CaseToExplain;
 use super::chain::did;
 use super::provers::PossibleCause;
-use super::rollbacks;
 use super::transactions::{LATE_END, delivery, inits, late_request};
+use super::{reads, rollbacks};
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
@@ -112,24 +112,25 @@ impl<'c> Part<'c> {
             && self.ctx.transactions().after(self.whole).next().is_none()
     }
 
-    /// Whether nobody received any of its records, although no leader lacked them.
+    /// Whether nobody received any of its records, although no leader lacked them. A marker hides records, but puts no others there.
     fn is_hidden(&self) -> Option<bool> {
         let Written { slot, offset } = *self.records().first()?;
         let log = self.ctx.model.logs.of(&self.ctx.key(self.key))?;
-        let is_kept = log.lasting_writer_of(offset?, self.whole.began?).is_some()
+        let is_replaced = |one: &Written| one.offset.is_some_and(|offset| !self.is_gap(offset));
+        let is_kept = (log.lasting_writer_of(offset?, self.whole.began?).is_some()
+            && !self.records().iter().any(is_replaced))
             || self.ctx.is_stored(self.key, slot);
         Some(is_kept && !self.received().contains(&true))
     }
 
     /// Whether nobody received any record at its offsets. After a failover that lost it, others would usually be there.
     fn leaves_gaps(&self) -> bool {
+        self.records().into_iter().all(|one| one.offset.is_some_and(|offset| self.is_gap(offset)))
+    }
+
+    fn is_gap(&self, offset: i64) -> bool {
         let table = self.ctx.index.key(self.key);
-        let is_gap = |offset: i64| {
-            super::slots(self.ctx, self.key, offset, None)
-                .into_iter()
-                .all(|slot| !table.was_polled(slot))
-        };
-        self.records().into_iter().all(|one| one.offset.is_some_and(is_gap))
+        super::slots(self.ctx, self.key, offset, None).iter().all(|slot| !table.was_polled(*slot))
     }
 
     /// Whether only a marker of its own can hide it: the next transaction of its producer here was committed and read, or there was none.
@@ -142,6 +143,11 @@ impl<'c> Part<'c> {
                 history.process(later) == self.whole.process && history.kind(later) == Kind::Info
             }),
         }
+    }
+
+    /// Whether, without the log, only its own abort marker explains that nobody received it.
+    fn is_hidden_by_marker(&self) -> bool {
+        self.has_own_marker() && self.late_request().is_none() && !reads::have_skipped(self.ctx)
     }
 
     /// Whether one marker in its midst explains what was received. A marker decides all that was written before it, so the records that
@@ -281,7 +287,7 @@ pub(super) fn prove<'c>(ctx: &'c Context<'c>, case: &CaseToExplain<'_>) -> Optio
     } else if anomaly == names::TORN_TRANSACTION
         && is_aborted_in_log
         && own.is_hidden()?
-        && (ending.is_some() || (own.has_own_marker() && own.late_request().is_none()))
+        && (ending.is_some() || own.is_hidden_by_marker())
         && !has_new_coordinator(ctx, own.whole)
     {
         let why = format!(

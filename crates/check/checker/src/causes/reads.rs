@@ -3,7 +3,8 @@
 //! A fetch returns at once if records are available. So a consumer that skips records from before its assignment was served
 //! from a later offset than it requested. A consumer that has caught up waits for new records, and the response may wrongly
 //! start with the record that ended the wait. That skips only new records, up to the current end of the log, whereas a wrong
-//! index always leads to the same few offsets. If a history shows neither pattern clearly, no cause is reported.
+//! index always leads to the same few offsets. No fetch waits for a record that another consumer had already read past. If a
+//! history shows none of these patterns clearly, no cause is reported.
 
 use super::Proof;
 use super::case::CaseToExplain;
@@ -16,6 +17,7 @@ use crate::facts::reach::{Damage, Reach};
 use crate::facts::walk::Gap;
 use crate::finding::Step;
 use crate::names::cause;
+use crate::observations::period;
 use perjury_history::{F, KeyId, Process};
 use perjury_model::{Answer, Period};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +43,17 @@ struct Skip {
     node: i32,
 }
 
+/// An acknowledged record that a poll went past.
+#[derive(Clone, Copy)]
+struct Passed {
+    key: KeyId,
+    place: u32,
+    /// The completion of its send.
+    sent: usize,
+    /// The completion of the poll.
+    poll: usize,
+}
+
 /// Whether polls skipped to offsets of one topic-partition that are closer together than an index's entries.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Scatter {
@@ -53,22 +66,22 @@ enum Scatter {
 /// Proves which kind of fetch skipped records.
 pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
     let assigned = assignments(ctx);
-    // Whether the record is older than its consumer's assignment.
-    let is_old = |sent: usize, poll: usize| {
-        let rows = ctx.history.process(poll).and_then(|process| assigned.get(&process));
-        let last = rows.and_then(|rows| rows[..rows.partition_point(|row| *row < poll)].last());
-        last.is_some_and(|row| sent < *row)
+    let assignment = |poll: usize| {
+        let rows = assigned.get(&ctx.history.process(poll)?)?;
+        rows[..rows.partition_point(|row| *row < poll)].last().copied()
     };
-    let is_new = |sent: usize, poll: usize| {
+    let is_old = |one: Passed| Some(one.sent) < assignment(one.poll);
+    let was_served = |one| is_old(one) && was_served_before(ctx, one, assignment(one.poll));
+    let is_new = |Passed { sent, poll, .. }| {
         let asked = ctx.invoked(poll).and_then(|row| ctx.history.time(row));
         let times = asked.zip(ctx.history.time(sent));
         times.is_some_and(|(asked, written)| asked - written <= WAITED_NS)
     };
-    let scatter = scatter(ctx);
-    if let Some(case) = passed_over(ctx, is_old) {
-        if scatter != Scatter::No {
-            return None;
-        }
+    let (scatter, old) = (scatter(ctx), passed_over(ctx, is_old));
+    if old.is_some() {
+        // An old record may have become readable only later, behind an open transaction.
+        let case =
+            old.filter(|_| scatter == Scatter::No).or_else(|| passed_over(ctx, was_served))?;
         let why = "Brokers answered fetches from a later offset than was asked for: consumers missed records that were in the log \
                    before they began to fetch.";
         return Some(proof(ctx, &case, cause::FETCH_BEGINS_TOO_LATE, why));
@@ -76,6 +89,33 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
     let case = passed_over(ctx, is_new).filter(|_| scatter == Scatter::Yes)?;
     let why = "Consumers that had caught up and were waiting received only the newest records, not those from their position on.";
     Some(proof(ctx, &case, cause::WAITING_FETCH_SKIPS, why))
+}
+
+/// Whether some poll went past a record that another poll returned. Such fetches can hide any record.
+pub(super) fn have_skipped(ctx: &Context<'_>) -> bool {
+    (0..).map(KeyId).zip(&ctx.walk.passages).any(|(key, gaps)| {
+        let table = ctx.index.key(key);
+        gaps.iter().any(|gap| {
+            let end = gap.end.min(gap.first.saturating_add(PLACES_MAX));
+            let mut slots = (gap.first..end).map(|place| table.picked_at(place));
+            slots.any(|slot| {
+                table.was_polled(slot) && !ctx.may_be_gone(key, slot, Some(gap.row as usize))
+            })
+        })
+    })
+}
+
+/// Whether the poll's own leader had served this record or a later one before the row of the poll's assignment.
+fn was_served_before(ctx: &Context<'_>, one: Passed, assigned: Option<usize>) -> bool {
+    let (table, log) = (ctx.index.key(one.key), ctx.model.logs.of(&ctx.key(one.key)));
+    let end = table.index_from(i64::MAX).min(one.place.saturating_add(PLACES_MAX));
+    let reads = (one.place..end).filter_map(|place| table.first_read(table.picked_at(place)));
+    let Some((read, log)) = reads.filter(|read| Some(*read) < assigned).max().zip(log) else {
+        return false;
+    };
+    // A new leader's high watermark may be lower, so that a fetch waits for it.
+    let Period { from, to } = period(ctx.history, ctx.began(read), one.poll);
+    log.leaders_between(from, to).len() == 1
 }
 
 /// Whether the segments show that every consumer has to receive a record: it is there, and committed if it is a transaction's.
@@ -142,7 +182,7 @@ fn assignments(ctx: &Context<'_>) -> BTreeMap<Process, Vec<usize>> {
 }
 
 /// The first skipped record whose send and poll satisfy the predicate.
-fn passed_over(ctx: &Context<'_>, is_meant: impl Fn(usize, usize) -> bool) -> Option<Skip> {
+fn passed_over(ctx: &Context<'_>, is_meant: impl Fn(Passed) -> bool) -> Option<Skip> {
     let passages = (0..).map(KeyId).zip(&ctx.walk.passages);
     let mut ranges = passages.flat_map(|(key, of_key)| of_key.iter().map(move |r| (key, *r)));
     ranges.find_map(|(key, range)| {
@@ -155,11 +195,13 @@ fn skip(
     ctx: &Context<'_>,
     (key, place): (KeyId, u32),
     range: Gap,
-    is_meant: impl Fn(usize, usize) -> bool,
+    is_meant: impl Fn(Passed) -> bool,
 ) -> Option<Skip> {
     let (table, poll) = (ctx.index.key(key), range.row as usize);
     let slot = table.picked_at(place);
-    let sent = table.writer(slot).filter(|row| ctx.is_ok(*row) && is_meant(*row, poll))?;
+    let sent = table
+        .writer(slot)
+        .filter(|&sent| ctx.is_ok(sent) && is_meant(Passed { key, place, sent, poll }))?;
     // A record that no consumer ever received may not have been written at all.
     let was_read = table.first_read(slot).is_some();
     let stands_once = table.first_and_last(slot) == Some((place, place));

@@ -141,6 +141,31 @@ fn a_batch_that_was_taken_for_a_retry_explains_its_invalid_response() {
 }
 
 #[test]
+fn a_batch_that_is_longer_than_the_one_that_it_was_taken_for_is_one_finding() {
+    let Recorded { report, .. } = &lookalike("longer-batch-taken-for-retry");
+    assert_eq!(signatures(report), ["taken-for-retry"]);
+}
+
+#[test]
+fn a_skip_of_records_that_others_had_read_explains_the_skips_of_transactions() {
+    let Recorded { report, .. } = &lookalike("late-fetches-of-transactions");
+    assert!(report.violations().any(|(name, _)| name == "exactly-once-violation"));
+    assert_eq!(signatures(report), ["fetch-begins-too-late"]);
+}
+
+#[test]
+fn an_older_commit_explains_a_start_after_an_empty_offset_or_beyond_an_unknown_commit() {
+    for name in ["older-commit-at-an-empty-offset", "older-commit-beyond-an-unknown-one"] {
+        let Recorded { report, .. } = &lookalike(name);
+        assert_eq!(
+            signatures(report),
+            ["batch-written-in-part", "older-commit-answered"],
+            "{name}"
+        );
+    }
+}
+
+#[test]
 fn records_that_were_fetched_before_a_power_loss_prove_no_skipping_fetch() {
     let Recorded { report, .. } = &lookalike("fetched-before-power-loss");
     assert!(report.violations().any(|(name, _)| name == "int-poll-skip"));
