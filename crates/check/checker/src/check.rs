@@ -129,7 +129,7 @@ fn of_effects(history: &History, options: &Options) -> Option<Report> {
         perjury_sequences::check(
             history,
             &options.rules,
-            System { kafka: observations::kafka_version(&history.header), client: None },
+            System { kafka: observations::kafka_version(&history.header), ..System::default() },
         )
     };
     let report = perjury_app_checker::check(history, &options.rules, max)

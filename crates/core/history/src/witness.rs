@@ -73,6 +73,9 @@ pub enum Testimony {
     LateEnds {
         /// In the order of their arrival.
         requests: Vec<crate::stored::LateEnd>,
+        /// The highest version of any EndTxn request, late or not. Earlier releases did not record it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        version: Option<i16>,
     },
 }
 

@@ -135,8 +135,7 @@ fn cases_to_show(group: &Group) -> Vec<SampledCase> {
 pub(crate) fn put(ctx: &Context<'_>, report: &mut Report, Causes(mut all): Causes) {
     for (finding, Group { cause, parts, harm, .. }) in &mut all {
         harm.cases = parts.iter().map(|(name, cases)| (name.clone(), cases.listed())).collect();
-        harm.published =
-            cause.and_then(Published::of).is_some_and(|bug| bug.affects(ctx.history.system()));
+        harm.published = cause.and_then(Published::of).is_some_and(|bug| bug.affects(ctx.system()));
         finding.at_fault = party::at_fault(ctx, finding, partitions_of(parts).as_ref());
         let (name, cases) = &mut parts[0];
         if let Some(example) = cases.examples.first_mut() {
@@ -319,8 +318,9 @@ fn missing(ctx: &Context<'_>, anomaly: &str) -> String {
             "The brokers' logs since the last fault may say why, and a replay with another client whether it is the client's doing.".to_owned()
         }
         None if ctx.promises.config.replication_factor == Some(1) => OF_ONE_REPLICA.to_owned(),
-        None if ctx.model.logs.has_replica_logs() => UNEXPLAINED.to_owned(),
-        None => SILENT.to_owned(),
+        None if !ctx.model.logs.has_replica_logs() => SILENT.to_owned(),
+        None if ctx.around.witnessed.has_traffic() => CAPTURED.to_owned(),
+        None => UNEXPLAINED.to_owned(),
     }
 }
 
@@ -335,6 +335,10 @@ const OF_ONE_REPLICA: &str = "One broker had the only copy. Its log at that time
 /// The text for a history that does have the nodes' reports.
 const UNEXPLAINED: &str = "The elections and log changes that the brokers reported do not explain it. Their requests and responses would: \
                            Apache Kafka's brokers log them with kafka.request.logger at level DEBUG.";
+
+/// The text for a run that has the traffic too.
+const CAPTURED: &str = "The elections and log changes that the brokers reported and the captured traffic prove none of the causes that Perjury \
+                        knows. The run's wire.pcapng has the requests and responses.";
 
 /// The values at an offset, the wanted one first.
 fn slots(ctx: &Context<'_>, key: KeyId, offset: i64, wanted: Option<&Scalar>) -> Vec<Slot> {

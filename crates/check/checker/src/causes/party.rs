@@ -111,8 +111,8 @@ fn blame_of(ctx: &Context<'_>, finding: &Finding) -> Option<Blame> {
             _ => Some(Blame::Wire(Party::Broker)),
         };
     };
-    // That the protocol allows it is known only of the releases that have the published bug.
-    let is_new = Published::of(cause).is_some_and(|bug| !bug.affects(ctx.history.system()));
+    // A flaw of the protocol explains nothing where the system spoke a protocol without that flaw.
+    let is_new = Published::of(cause).is_some_and(|bug| !bug.affects(ctx.system()));
     Some(match blame(cause)? {
         Blame::Logs(Party::Protocol) if is_new => Blame::Logs(Party::Broker),
         Blame::Wire(Party::Protocol) if is_new => Blame::Wire(Party::Broker),

@@ -66,6 +66,7 @@ use perjury_history::Claim;
 use perjury_history::{Acks, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId};
 use perjury_model::Model;
 use perjury_model::transactions::Transactions;
+use perjury_report::catalogue::published::System;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
@@ -162,6 +163,15 @@ fn offsets_taken(index: &Index<'_>, promises: &Promises, row: usize) -> Option<u
 }
 
 impl<'a> Context<'a> {
+    /// What was tested, and which protocol of transactions it spoke.
+    pub(crate) fn system(&self) -> System<'a> {
+        System {
+            end_txn_version: self.around.end_txn_version,
+            transaction_version: self.around.transaction_version(),
+            ..self.history.system()
+        }
+    }
+
     /// Builds the shared tables and walks the history.
     pub(crate) fn new(
         history: &'a Recording<'a>,

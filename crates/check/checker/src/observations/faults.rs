@@ -87,6 +87,8 @@ pub(crate) struct FaultTimeline {
     pub(crate) recreated: BTreeSet<String>,
     /// Their final ids, if the cluster reported them.
     pub(crate) new_ids: BTreeMap<String, String>,
+    /// The highest version of the EndTxn requests that the proxy saw.
+    pub(crate) end_txn_version: Option<i16>,
     /// The time of the last row.
     pub(crate) end: Option<i64>,
 }
@@ -142,7 +144,10 @@ impl FaultTimeline {
                 None if is_client(history, i) => all.altered(i, history.op(i), outcome, value),
                 None => match Testimony::at(history, i) {
                     Some(Testimony::StoredLog(log)) => model.stored_log(log),
-                    Some(Testimony::LateEnds { requests }) => model.late_ends(requests),
+                    Some(Testimony::LateEnds { requests, version }) => {
+                        all.end_txn_version = all.end_txn_version.max(version);
+                        model.late_ends(requests);
+                    }
                     other => all.witnessed.see(i, other),
                 },
             }

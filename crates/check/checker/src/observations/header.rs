@@ -156,7 +156,11 @@ impl Recording<'_> {
         // Perjury itself links librdkafka, whichever client it tests.
         let listed =
             || [JAVA, LIBRDKAFKA].into_iter().find_map(|name| Some((name, version(name)?)));
-        System { kafka: kafka_version(&self.header), client: named.or_else(listed) }
+        System {
+            kafka: kafka_version(&self.header),
+            client: named.or_else(listed),
+            ..System::default()
+        }
     }
 
     /// Whether the plan has an option that no other client library supports.

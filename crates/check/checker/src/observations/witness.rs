@@ -131,6 +131,11 @@ impl Witnessed {
         self.crashes.extend(crash.map(|crash| ClientCrash { last_response, ..crash }));
     }
 
+    /// Whether the clients' traffic passed the proxy, which captures it.
+    pub(crate) fn has_traffic(&self) -> bool {
+        self.has_checked_responses || self.is_complete
+    }
+
     /// Whether some client received an invalid response.
     pub(crate) fn has_misleading_response(&self) -> bool {
         self.invalid_responses.iter().any(|one| one.response.defect != Defect::Undecodable)

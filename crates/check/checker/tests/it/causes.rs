@@ -185,6 +185,17 @@ fn what_a_node_went_through_before_the_record_was_sent_did_not_take_it() {
 }
 
 #[test]
+fn request_logs_are_asked_for_only_if_the_traffic_was_not_captured() {
+    let checked = json!({"what": "responses-checked", "responses": 9});
+    let row =
+        json!({"process": "cluster", "type": "info", "f": "client-witness", "value": checked});
+    let [silent, captured] =
+        [vec![], vec![row]].map(|rows| worst(&lost(&[1], rows)).missing.concat());
+    assert!(silent.contains("kafka.request.logger"), "{silent}");
+    assert!(captured.contains("wire.pcapng") && !captured.contains("logger"), "{captured}");
+}
+
+#[test]
 fn without_a_word_of_the_nodes_no_cause_is_named_and_what_is_missing_is() {
     let change = json!({"from": 1, "to": 2, "epoch": 1});
     let mut rows = vec![seen("leader", 2, change)];

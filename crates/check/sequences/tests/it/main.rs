@@ -274,7 +274,8 @@ fn a_known_bug_is_one_finding_and_is_published_only_for_the_releases_that_have_i
         (Some(json!({"confirm": rule})), steps)
     };
     let published_on = |kafka| {
-        let found = report_on(System { kafka, client: None }, &["gzip", "lz4"].map(misplaced));
+        let found =
+            report_on(System { kafka, ..System::default() }, &["gzip", "lz4"].map(misplaced));
         Vec::from_iter(found.findings.iter().map(|one| harm::published(one).map(|bug| bug.cause)))
     };
     assert_eq!(published_on(Some("3.6.0")), [Some("largest-timestamp-misplaced")]);

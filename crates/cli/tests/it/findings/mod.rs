@@ -137,7 +137,7 @@ fn a_stall_is_the_brokers_if_its_responses_left_the_client_without_progress() {
 }
 
 #[test]
-fn the_symptom_of_a_published_bug_is_new_in_a_fixed_release_and_in_another_product() {
+fn the_symptom_of_a_published_bug_is_new_in_a_system_that_is_not_known_to_have_it() {
     let late = ["late-end-of-transaction", "late-offset-commit"];
     let published = |driver: &str, version: &str, client: Option<&str>| {
         let mut run = Recording::named("k36-txn");
@@ -155,7 +155,7 @@ fn the_symptom_of_a_published_bug_is_new_in_a_fixed_release_and_in_another_produ
     assert_eq!(published("kafka", "3.6.0", Some("kafka-clients 4.0.0")), [true, true]);
     assert_eq!(published("kafka", "3.10.0", None), [true, false]);
     assert_eq!(published("kafka", "4.0.0", Some("kafka-clients 4.0.0")), [false, false]);
-    assert_eq!(published("tansu", "0.5.0", None), [false, false]);
+    assert_eq!(published("tansu", "0.5.0", None), [true, false]);
 }
 
 #[test]

@@ -35,6 +35,29 @@ pub struct System<'a> {
     pub kafka: Option<&'a str>,
     /// The name and the version of the client library.
     pub client: Option<(&'a str, &'a str)>,
+    /// The highest version of the EndTxn requests on the wire.
+    pub end_txn_version: Option<i16>,
+    /// The level of the feature `transaction.version` that the brokers reported.
+    pub transaction_version: Option<u16>,
+}
+
+/// From this version on, EndTxn raises the producer's epoch, so that a broker can tell a late request from a timely one (KIP-890).
+const END_TXN_WITH_NEW_EPOCH: i16 = 5;
+
+impl System<'_> {
+    /// Whether its producers used version 2 of the transaction protocol (KIP-890). Without it, a late EndTxn has the same bytes as a
+    /// timely one. The wire decides; where that was not captured, both the brokers and the client must be known to support it.
+    #[must_use]
+    pub fn has_transactions_v2(&self) -> bool {
+        let is_new = |version: &str| release(version) >= Some([4, 0, 0]);
+        let in_brokers = match self.transaction_version {
+            Some(level) => level >= 2,
+            None => self.kafka.is_some_and(is_new),
+        };
+        let in_client = self.client.is_some_and(|(name, version)| name == JAVA && is_new(version));
+        self.end_txn_version
+            .map_or(in_brokers && in_client, |version| version >= END_TXN_WITH_NEW_EPOCH)
+    }
 }
 
 type Release = [u32; 3];
@@ -48,13 +71,17 @@ pub(super) enum Scope {
     Brokers(Release),
     /// A client library before this release, with any broker.
     Client(&'static str, Release),
-    /// Apache Kafka, unless both brokers and client use the transaction protocol of KIP-890.
+    /// Any broker, unless the producers use version 2 of the transaction protocol (KIP-890).
     OldTransactions,
 }
 
-fn is_before(version: &str, fixed: Release) -> bool {
+fn release(version: &str) -> Option<Release> {
     let mut numbers = version.split(['.', '-']).map_while(|number| number.parse().ok()).peekable();
-    numbers.peek().is_some() && fixed.map(|_| numbers.next().unwrap_or(0)) < fixed
+    numbers.peek().is_some().then(|| std::array::from_fn(|_| numbers.next().unwrap_or(0)))
+}
+
+fn is_before(version: &str, fixed: Release) -> bool {
+    release(version).is_some_and(|own| own < fixed)
 }
 
 const LATE_REQUEST: Published = Published {
@@ -171,30 +198,27 @@ pub const PUBLISHED: [Published; 12] = [
 ];
 
 impl Published {
-    /// Whether this system is known to have it. Its symptom in a fixed release, or in another product, is a new bug.
+    /// Whether this system is known to have it. The symptom of a product's bug in a fixed release, or in another product, is a new bug.
     #[must_use]
-    pub fn affects(&self, System { kafka, client }: System<'_>) -> bool {
-        let brokers = |fixed| kafka.is_some_and(|version| is_before(version, fixed));
+    pub fn affects(&self, system: System<'_>) -> bool {
         match self.scope {
-            Scope::Brokers(fixed) => brokers(fixed),
-            Scope::Client(library, fixed) => {
-                client.is_some_and(|(name, version)| name == library && is_before(version, fixed))
-            }
-            Scope::OldTransactions => {
-                brokers([4, 0, 0])
-                    || (brokers(UNFIXED)
-                        && client.is_some_and(|(name, version)| {
-                            name != JAVA || is_before(version, [4, 0, 0])
-                        }))
-            }
+            Scope::Brokers(fixed) => system.kafka.is_some_and(|version| is_before(version, fixed)),
+            Scope::Client(library, fixed) => system
+                .client
+                .is_some_and(|(name, version)| name == library && is_before(version, fixed)),
+            Scope::OldTransactions => !system.has_transactions_v2(),
         }
     }
 
     /// What to say of its cause in a system that it is not known to affect.
     #[must_use]
     pub fn resemblance(&self) -> String {
+        let why = match self.scope {
+            Scope::OldTransactions => "the producers used KIP-890",
+            _ => "the history names no release that has that bug",
+        };
         format!(
-            "This resembles a published bug of {}: see {} for details. {} This finding counts as new, because the history names no release that has that bug.",
+            "This resembles a published bug of {}: see {} for details. {} This finding counts as new, because {why}.",
             self.owner, self.link, self.remedy
         )
     }

@@ -75,12 +75,14 @@ pub struct Packet {
 }
 
 impl Packet {
-    /// Whether it is an EndTxn request, as the client sent it or as the broker got it.
+    /// Its version, if it is an EndTxn request, as the client sent it or as the broker got it.
     #[must_use]
-    pub fn is_end_txn_request(&self) -> bool {
-        // The API key follows the frame's length.
-        matches!(self.way, Way::Request | Way::Arrival)
-            && self.frame.get(4..6) == Some(&(ApiKey::EndTxn as i16).to_be_bytes())
+    pub fn end_txn_version(&self) -> Option<i16> {
+        // The API key and the version follow the frame's length.
+        let number =
+            |at: usize| self.frame.get(at..)?.first_chunk().copied().map(i16::from_be_bytes);
+        let is_request = matches!(self.way, Way::Request | Way::Arrival);
+        number(6).filter(|_| is_request && number(4) == Some(ApiKey::EndTxn as i16))
     }
 }
 

@@ -20,14 +20,15 @@ pub(super) struct LateEnds {
     /// When the last EndTxn request of each connection was sent. A client sends no second one before the first is answered.
     sent: BTreeMap<Connection, i64>,
     delivered: Vec<LateEnd>,
+    /// The highest version of any EndTxn request. A control client may use an older protocol than the tested clients.
+    version: Option<i16>,
 }
 
 impl LateEnds {
     /// Takes in a packet that passed the proxy at this time.
     pub(super) fn see(&mut self, packet: &Packet, now: i64) {
-        if !packet.is_end_txn_request() {
-            return;
-        }
+        let Some(version) = packet.end_txn_version() else { return };
+        self.version = self.version.max(Some(version));
         let Packet { client: process, broker, port, .. } = *packet;
         let connection = Connection { process, broker, port };
         if packet.way == Way::Request {
@@ -44,6 +45,7 @@ impl LateEnds {
 
     /// The row for the history, unless no EndTxn request passed the proxy. An empty list shows that none was late.
     pub(super) fn testimony(self) -> Option<Testimony> {
-        (!self.sent.is_empty()).then_some(Testimony::LateEnds { requests: self.delivered })
+        let LateEnds { sent, delivered: requests, version } = self;
+        (!sent.is_empty()).then_some(Testimony::LateEnds { requests, version })
     }
 }

@@ -3,7 +3,10 @@
 use super::{OF_EMBEDDED_CLUSTER, Recording, recordings, setting};
 use perjury_campaign::calibrate::Design;
 use perjury_checker::{Judgement, Report};
+use perjury_report::harm;
+use perjury_report::party::Party;
 use perjury_testbed::Bug;
+use serde_json::json;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Mutex;
@@ -67,6 +70,21 @@ fn no_stored_history_is_given_the_cause_of_a_bug_that_was_not_switched_on() {
         }
     }
     assert!(named > 40, "{named}");
+}
+
+#[test]
+fn a_late_end_is_the_protocols_on_any_broker_unless_the_wire_shows_kip_890() {
+    let (_, run) = recordings().find(|(name, _)| name == "unordered-end-txn").unwrap();
+    for (version, party) in [(4, Party::Protocol), (5, Party::Broker)] {
+        let (mut run, value) =
+            (run.clone(), json!({"what": "late-ends", "requests": [], "version": version}));
+        let time = run.0.last().unwrap()["time"].clone();
+        run.0.push(json!({"time": time, "process": "cluster", "type": "info", "f": "client-witness", "value": value}));
+        let finding = &run.checked().findings[0];
+        assert_eq!(finding.signature, "late-end-of-transaction");
+        assert_eq!(finding.at_fault.as_ref().unwrap().probably, Some(party));
+        assert_eq!(harm::published(finding).is_some(), party == Party::Protocol);
+    }
 }
 
 /// A recorder that crashes leaves the beginning of a history, without a final read.
