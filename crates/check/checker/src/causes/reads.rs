@@ -6,10 +6,9 @@
 //! index always leads to the same few offsets. No fetch waits for a record that another consumer had already read past. If a
 //! history shows none of these patterns clearly, no cause is reported.
 
-use super::Proof;
 use super::case::CaseToExplain;
 use super::chain::did;
-use super::provers::PossibleCause;
+use super::proof::{PossibleCause, Proof};
 use super::rollbacks;
 use crate::facts::Context;
 use crate::facts::index::Slot;

@@ -5,7 +5,9 @@
 //! By the states of each record (`perjury_spec::share`): one case for each record with a delivery count above the limit, with a delivery
 //! after as many confirmed releases as the limit, or with a count that did not rise after a confirmed release.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
+};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -27,7 +29,7 @@ pub(super) const RULE: Rule = Rule {
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
         let (released, one) = match breach {
             Breach::BeyondLimit(one) => (None, one),
@@ -41,20 +43,18 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (key, offset, rows, confirmed.map(|(_, count)| count), one.count),
         );
     }
-    tally.told(move |(key, offset, rows @ [first, poll], released, count)| {
-        let before = match released {
-            Some(released) => {
-                format!("was released by {} with the delivery count {released}", ctx.op(first))
-            }
-            None => format!(
-                "had used up its deliveries (group.share.delivery.count.limit={})",
-                sharing::limits(ctx).deliveries
-            ),
-        };
-        let text = format!(
-            "Offset {offset} of {key} {before}, and {} received it again with the count {count}.",
-            ctx.op(poll)
-        );
-        ctx.note(Some(key), Some(offset), rows, text)
-    })
+    tally.told(
+        move |(key, offset, [first, poll], released, _)| {
+            let case = Description::of_partition(key, Some(offset));
+            if released.is_some() { case.promise(first) } else { case.send(first) }.breach(poll)
+        },
+        move |(key, offset, [first, poll], released, count), _| {
+            let (limit, poll) = (sharing::limits(ctx).deliveries, ctx.op(poll));
+            let before = match released {
+                Some(own) => format!("was released by {} with the delivery count {own}", ctx.op(first)),
+                None => format!("had used up its deliveries (group.share.delivery.count.limit={limit})"),
+            };
+            format!("Offset {offset} of {key} {before}, and {poll} received it again with the count {count}.")
+        },
+    )
 }
