@@ -9,7 +9,6 @@ mod audits;
 #[cfg(feature = "buckets")]
 mod bucket;
 mod build_label;
-mod causes;
 mod commands;
 mod consent;
 mod exit;

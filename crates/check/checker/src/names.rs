@@ -1,4 +1,4 @@
-//! The names by which reports refer to anomalies, causes and states, for code that compares them.
+//! The names by which reports refer to anomalies and states, for code that compares them.
 
 use crate::catalogue::{
     availability, brokers, clients, durability, groups, log, order, transactions,
@@ -19,7 +19,6 @@ pub(crate) const HANGING_TRANSACTION: &str = transactions::HANGING_TRANSACTION.n
 pub(crate) const INT_NONMONOTONIC_POLL: &str = order::INT_NONMONOTONIC_POLL.name;
 pub(crate) const INT_NONMONOTONIC_SEND: &str = order::INT_NONMONOTONIC_SEND.name;
 pub(crate) const INT_POLL_SKIP: &str = order::INT_POLL_SKIP.name;
-pub(crate) const INVALID_RESPONSE: &str = brokers::INVALID_RESPONSE.name;
 pub(crate) const LOST_HEAD: &str = durability::LOST_HEAD.name;
 pub(crate) const LOST_TOPIC: &str = durability::LOST_TOPIC.name;
 pub(crate) const LOST_LAST_VALUE: &str = durability::LOST_LAST_VALUE.name;
@@ -77,64 +76,4 @@ pub(crate) fn is_of_broker_process(anomaly: &str) -> bool {
 /// Whether this is a cycle, or a class of cycles, that needs the order of real time.
 pub(crate) fn is_cycle_in_real_time(anomaly: &str) -> bool {
     anomaly.ends_with("-realtime") || anomaly.starts_with("strong-")
-}
-
-/// The causes that the checker can prove.
-pub(crate) mod cause {
-    pub(crate) const ABORTED_POSITION_KEPT: &str = "aborted-position-kept";
-    pub(crate) const ABORTED_RECORDS_SERVED: &str = "aborted-records-served";
-    pub(crate) const ACKNOWLEDGED_EARLY: &str = "acknowledged-early";
-    pub(crate) const ACKNOWLEDGEMENT_DROPPED: &str = "acknowledgement-dropped";
-    pub(crate) const BATCH_WRITTEN_IN_PART: &str = "batch-written-in-part";
-    pub(crate) const BATCHES_REORDERED: &str = "batches-reordered";
-    pub(crate) const BEGINNING_DELETED: &str = "beginning-deleted";
-    pub(crate) const BEGINNING_KEPT: &str = "beginning-kept";
-    pub(crate) const COMMIT_TAKEN_FOR_LAST: &str = "commit-taken-for-last";
-    pub(crate) const COMMITS_LOST_WITH_COORDINATOR: &str = "commits-lost-with-coordinator";
-    pub(crate) const COMPACTION_KEPT_OLDER: &str = "compaction-kept-older";
-    pub(crate) const DEPOSED_LEADER_ANSWERS: &str = "deposed-leader-answers";
-    pub(crate) const DIVERGENT_LOG_KEPT: &str = "divergent-log-kept";
-    pub(crate) const END_OF_LOG_COMMITTED: &str = "end-of-log-committed";
-    pub(crate) const EXPIRED_BATCH_OVERWRITTEN: &str = "expired-batch-overwritten";
-    pub(crate) const FETCH_BEGINS_TOO_LATE: &str = "fetch-begins-too-late";
-    pub(crate) const LATE_END_OF_TRANSACTION: &str = "late-end-of-transaction";
-    pub(crate) const LATE_OFFSETS_OVERWROTE: &str = "late-offsets-overwrote";
-    pub(crate) const LATE_WRITE_ACCEPTED: &str = "late-write-accepted";
-    pub(crate) const LEADER_CUT_ITS_LOG: &str = "leader-cut-its-log";
-    pub(crate) const LATE_OFFSET_COMMIT: &str = "late-offset-commit";
-    pub(crate) const REPLICA_MISSED_TOMBSTONE: &str = "replica-missed-tombstone";
-    pub(crate) const REPLICA_MISSED_MARKER: &str = "replica-missed-marker";
-    pub(crate) const LAST_REPLICA_LOST_TAIL: &str = "last-replica-lost-tail";
-    pub(crate) const FETCHED_BATCH_DAMAGED: &str = "fetched-batch-damaged";
-    pub(crate) const FETCHED_BATCHES_DISORDERED: &str = "fetched-batches-disordered";
-    pub(crate) const LARGEST_TIMESTAMP_MISPLACED: &str = "largest-timestamp-misplaced";
-    pub(crate) const MARKER_MISSING: &str = "marker-missing";
-    pub(crate) const MARKERS_DIFFER: &str = "markers-differ";
-    pub(crate) const MISSING_BATCH_ACCEPTED: &str = "missing-batch-accepted";
-    pub(crate) const NEW_COORDINATOR_BEHIND: &str = "new-coordinator-behind";
-    pub(crate) const NEW_LEADER_BEHIND: &str = "new-leader-behind";
-    pub(crate) const NEW_RECORDS_WITHHELD: &str = "new-records-withheld";
-    pub(crate) const NOT_ON_DISK: &str = "not-on-disk";
-    pub(crate) const OFFSETS_ACKNOWLEDGED_TWICE: &str = "offsets-acknowledged-twice";
-    pub(crate) const OLD_GENERATION_ACCEPTED: &str = "old-generation-accepted";
-    pub(crate) const OLD_PRODUCER_ACCEPTED: &str = "old-producer-accepted";
-    pub(crate) const OLDER_COMMIT_ANSWERED: &str = "older-commit-answered";
-    pub(crate) const OPEN_TRANSACTION_SERVED: &str = "open-transaction-served";
-    pub(crate) const PRODUCER_EPOCH_RAISED: &str = "producer-epoch-raised";
-    pub(crate) const PRODUCERS_FORGOTTEN: &str = "producers-forgotten";
-    pub(crate) const REBALANCE_DID_NOT_WAIT: &str = "rebalance-did-not-wait";
-    pub(crate) const RECORD_CHANGED_BY_LEADER: &str = "record-changed-by-leader";
-    pub(crate) const RESPONSE_MISMATCHES_REQUEST: &str = "response-mismatches-request";
-    pub(crate) const RESPONSE_UNDECODABLE: &str = "response-undecodable";
-    pub(crate) const RETENTION: &str = "retention";
-    pub(crate) const RETRY_APPENDED_AGAIN: &str = "retry-appended-again";
-    pub(crate) const RETRY_REFUSED: &str = "retry-refused";
-    pub(crate) const RETRY_WITHOUT_IDEMPOTENCE: &str = "retry-without-idempotence";
-    pub(crate) const SERVED_UNCOMMITTED: &str = "served-uncommitted";
-    pub(crate) const SUCCESS_WITHOUT_OFFSET: &str = "success-without-offset";
-    pub(crate) const TAKEN_FOR_RETRY: &str = "taken-for-retry";
-    pub(crate) const TIME_SEARCH_PASSES_OVER: &str = "time-search-passes-over";
-    pub(crate) const TOPIC_FORGOTTEN: &str = "topic-forgotten";
-    pub(crate) const UNCLEAN_ELECTION: &str = "unclean-election";
-    pub(crate) const WAITING_FETCH_SKIPS: &str = "waiting-fetch-skips";
 }

@@ -1,14 +1,13 @@
 //! `perjury explain`: what a name in a report means.
 
-use crate::causes;
 use crate::exit::usage;
 use crate::output;
 use crate::style::{COLUMNS, capital, printable, wrapped};
 use anyhow::Result;
 use perjury_checker::{GlossaryEntry, glossary, promises};
 use perjury_history::FaultType;
-use perjury_report::catalogue::published::Published;
-use perjury_report::catalogue::{self, brief};
+use perjury_report::catalogue;
+use perjury_report::catalogue::causes::{self, Example};
 use perjury_report::promise::Promise;
 use perjury_testbed::Bug;
 use perjury_worker::workloads::Workload;
@@ -59,22 +58,21 @@ fn without_links(text: &str) -> String {
 }
 
 /// Every name, with its paragraphs. Some names have two meanings.
-fn all() -> Result<Vec<(&'static str, Vec<String>)>> {
+fn all() -> Vec<(&'static str, Vec<String>)> {
     let mut all = Vec::new();
     for entry in &glossary() {
         let lead = format!("Anomaly {}: {}. {}", entry.name, entry.title, entry.what);
         let facts = facts(entry).map(|(label, text)| format!("{label}: {text}"));
         all.push((entry.name, [lead].into_iter().chain(facts).collect()));
     }
-    let described = causes::groups()?;
-    for (name, text) in brief::all() {
-        let published = Published::of(name);
-        let mut paragraphs = vec![format!("Cause {name}: {text}.")];
-        if let Some(cause) = described.iter().find_map(|(_, group)| group.get(name)) {
-            paragraphs.push(format!("Harm: {}", cause.harm));
-            paragraphs.extend(cause.example.iter().map(|example| format!("Example: {example}")));
-            paragraphs.push(format!("Remedy: {}", cause.remedy(name)));
+    for cause in causes::ALL {
+        let (name, published) = (cause.name, cause.published());
+        let mut paragraphs =
+            vec![format!("Cause {name}: {}.", cause.brief), format!("Harm: {}", cause.harm)];
+        if let Example::Told(example) = cause.example {
+            paragraphs.push(format!("Example: {example}"));
         }
+        paragraphs.push(format!("Remedy: {}", cause.remedy));
         if let Some((_, ticket)) = published.and_then(|bug| bug.link.split_once("/browse/")) {
             all.push((ticket, paragraphs.clone()));
         }
@@ -107,12 +105,12 @@ fn all() -> Result<Vec<(&'static str, Vec<String>)>> {
             vec![lead, format!("What it imitates: {}.", capital(bug.imitates()))],
         ));
     }
-    Ok(all)
+    all
 }
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode> {
     let key = |name: &str| name.to_lowercase().replace(' ', "-");
-    let (all, wanted, mut told) = (all()?, key(&args.name), BTreeSet::new());
+    let (all, wanted, mut told) = (all(), key(&args.name), BTreeSet::new());
     let meant = all.iter().filter(|(name, _)| key(name) == wanted);
     let texts = Vec::from_iter(
         meant

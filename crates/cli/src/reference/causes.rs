@@ -1,13 +1,12 @@
 //! A page for each cause, their index, and the table of findings in real systems.
 
 use super::{manual, prose, renew, table};
-use crate::causes::{Description, groups};
 use perjury_checker::{Options, check};
 use perjury_history::formats::Reading;
+use perjury_report::catalogue::causes::{self, Cause, Example, Source};
 use perjury_report::catalogue::published::Published;
-use perjury_report::catalogue::{brief, clients};
 use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// An entry of `findings.toml`.
@@ -84,26 +83,24 @@ fn recorded_example(cause: &str, recording: &str) -> String {
     )
 }
 
-fn page(cause: &str, description: &Description, seen: &[Seen]) -> String {
-    let mut text = format!("In short: {}.\n\n", prose(brief::brief(cause).unwrap()));
-    if let Some(proof) = clients::cause(cause) {
+fn page(cause: &Cause, seen: &[Seen]) -> String {
+    let mut text = format!("In short: {}.\n\n", prose(cause.brief));
+    if let Source::Library { evidence, .. } = cause.source {
         text += &format!(
-            "[The proxy](../client-libraries.md#whose-bug-is-it) proves it: {}.\n\n",
-            proof.evidence
+            "[The proxy](../client-libraries.md#whose-bug-is-it) proves it: {evidence}.\n\n"
         );
     }
-    let example = match (&description.recording, &description.example) {
-        (Some(recording), _) => recorded_example(cause, recording),
-        (None, example) => prose(example.as_ref().expect(cause)),
+    let example = match cause.example {
+        Example::Recorded(recording) => recorded_example(cause.name, recording),
+        Example::Told(example) => prose(example),
     };
-    let mut remedy = prose(&description.remedy(cause));
-    assert!(!remedy.is_empty(), "{cause} has no remedy");
-    if let Some(Published { link, .. }) = Published::of(cause) {
+    let mut remedy = prose(&cause.remedy.to_string());
+    if let Some(Published { link, .. }) = cause.published() {
         remedy = remedy.replace(link, &format!("<{link}>"));
     }
-    let (harm, example) = (prose(&description.harm), example.trim_end());
+    let (harm, example) = (prose(cause.harm), example.trim_end());
     text += &format!("## Harm\n\n{harm}\n\n## Example\n\n{example}\n\n## Remedy\n\n{remedy}\n\n");
-    let seen = seen.iter().filter(|one| one.cause.as_deref() == Some(cause));
+    let seen = seen.iter().filter(|one| one.cause.as_deref() == Some(cause.name));
     match String::from_iter(seen.map(Seen::paragraphs)) {
         none if none.is_empty() => text,
         seen => format!("{text}## Seen in real systems\n\n{seen}"),
@@ -114,10 +111,20 @@ fn index() -> String {
     let mut text = "A finding is named after its cause, if its history [proves one](verdicts.md#causes). `--known` and `perjury explain` \
                     accept these names.\n\n"
         .to_owned();
-    for (heading, group) in groups().unwrap() {
-        let rows = group.keys().map(|name| {
-            let bug = Published::of(name).map(|bug| format!("[published]({})", bug.link));
-            let what = prose(brief::brief(name).unwrap());
+    let headings = ["In clusters", "In client libraries", "In applications"];
+    let mut groups = headings.map(|_| BTreeMap::new());
+    for cause in causes::ALL {
+        let group = match cause.source {
+            Source::Cluster { .. } => 0,
+            Source::Library { .. } => 1,
+            Source::Application => 2,
+        };
+        groups[group].insert(cause.name, cause);
+    }
+    for (heading, group) in headings.into_iter().zip(groups) {
+        let rows = group.into_iter().map(|(name, cause)| {
+            let bug = cause.published().map(|bug| format!("[published]({})", bug.link));
+            let what = prose(cause.brief);
             [format!("[`{name}`](causes/{name}.md)"), what, bug.unwrap_or_default()]
         });
         text +=
@@ -148,9 +155,6 @@ fn other_findings(seen: &[Seen]) -> String {
 fn every_cause_has_its_page() {
     let (seen, folder) = (Seen::all(), manual().join("causes"));
     std::fs::create_dir_all(&folder).unwrap();
-    let described = BTreeMap::from_iter(groups().unwrap().into_iter().flat_map(|(_, group)| group));
-    let causes = BTreeSet::from_iter(brief::all().map(|(name, _)| name));
-    assert_eq!(BTreeSet::from_iter(described.keys().map(String::as_str)), causes);
     let mut pages = vec![
         ("causes.md".to_owned(), "Causes", index()),
         ("findings.md".to_owned(), "Findings in real systems", findings(&seen)),
@@ -160,11 +164,15 @@ fn every_cause_has_its_page() {
             other_findings(&seen),
         ),
     ];
-    for (cause, description) in &described {
-        pages.push((format!("causes/{cause}.md"), cause, page(cause, description, &seen)));
+    for cause in causes::ALL {
+        pages.push((format!("causes/{}.md", cause.name), cause.name, page(cause, &seen)));
     }
     pages.retain(|(file, title, text)| renew(file, title, text));
     let stale = Vec::from_iter(pages.into_iter().map(|(file, ..)| file));
     assert!(stale.is_empty(), "{stale:?} were stale and are written anew: look at the difference");
-    assert_eq!(folder.read_dir().unwrap().count(), causes.len(), "a page has outlived its cause");
+    assert_eq!(
+        folder.read_dir().unwrap().count(),
+        causes::ALL.len(),
+        "a page has outlived its cause"
+    );
 }

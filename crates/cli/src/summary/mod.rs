@@ -19,6 +19,7 @@ use perjury_checker::report::{Anomaly, Goal};
 use perjury_checker::{Judgement, Report, Verdict};
 use perjury_report::catalogue;
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
+use perjury_report::catalogue::causes;
 use perjury_report::harm::{self, Harm};
 use perjury_report::party::Party;
 use perjury_report::phrases;
@@ -156,7 +157,7 @@ fn report_to(report: &Report) -> Option<Entry> {
             "Run `perjury evidence`, and send the bundle to the {}'s authors.",
             party.as_str()
         ),
-        _ => crate::causes::remedy(worst.cause.as_deref()?)?,
+        _ => causes::named(worst.cause.as_deref()?)?.remedy.to_string(),
     };
     Some(Entry::new("Remedy", PLAIN).with(&text, PLAIN))
 }
@@ -168,7 +169,7 @@ fn further_remedies(report: &Report) -> Option<Entry> {
     let causes = further
         .iter()
         .filter_map(|one| one.cause.as_deref())
-        .filter(|cause| crate::causes::remedy(cause).is_some());
+        .filter(|cause| causes::named(cause).is_some());
     let commands = Vec::from_iter(causes.map(|cause| format!("`perjury explain {cause}`")));
     let others = if further.len() == 1 { "second violation" } else { "further violations" };
     let text = format!("For the {others}, run {}.", commands.join(" and "));

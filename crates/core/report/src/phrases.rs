@@ -1,6 +1,6 @@
 //! The phrases that headlines, stories and tickets share: how much, where, why, and against which promise.
 
-use crate::catalogue::brief::brief;
+use crate::catalogue::causes;
 use crate::catalogue::{self, Clause, Entry};
 use crate::harm::{Harm, belongs};
 use crate::ledger::{Fates, Ledger, PartitionLedger, Place, Spans, Tone};
@@ -325,7 +325,7 @@ pub fn qualified(counted: &str, more: &str) -> String {
 /// before replication".
 pub fn proved(report: &Report, anomaly: &str) -> Option<(String, String)> {
     let finding = report.findings.iter().find(|f| f.is_about(anomaly))?;
-    let brief = brief(finding.cause.as_deref()?)?;
+    let brief = causes::named(finding.cause.as_deref()?)?.brief;
     let fault = finding.fault.as_ref().map_or_else(String::new, |fault| format!(" after {fault}"));
     Some((fault, format!(": {brief}")))
 }

@@ -1,7 +1,7 @@
 //! The findings of a store in plain words.
 
 use perjury_checker::Report;
-use perjury_report::catalogue::{self, brief::brief};
+use perjury_report::catalogue::{self, causes};
 use perjury_report::harm;
 use perjury_report::words::capital;
 use perjury_store::{KnownFinding, RunFinding, Store};
@@ -52,8 +52,9 @@ impl DescribedFinding {
 
 /// A finding's cause in plain words, or its anomaly if no cause is proved.
 pub(crate) fn title_of(signature: &str, anomaly: &str, own: Option<&str>) -> String {
-    let title =
-        own.or(brief(signature)).or_else(|| catalogue::entry(anomaly).map(|entry| entry.title));
+    let title = own
+        .or(causes::named(signature).map(|cause| cause.brief))
+        .or_else(|| catalogue::entry(anomaly).map(|entry| entry.title));
     title.map_or_else(|| capital(&anomaly.replace('-', " ")), capital)
 }
 

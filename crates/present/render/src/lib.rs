@@ -7,7 +7,6 @@
 
 mod application;
 mod claims;
-mod defects;
 mod explain;
 mod export;
 mod github;

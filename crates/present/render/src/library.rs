@@ -2,6 +2,7 @@
 
 use super::ticket::Block;
 use perjury_history::Header;
+use perjury_report::catalogue::causes;
 use perjury_report::catalogue::clients::{self, THE_CLIENT};
 use perjury_report::finding::Finding;
 use perjury_report::party::Party;
@@ -30,7 +31,8 @@ fn at_fault(finding: &Finding) -> Option<&str> {
 /// A title that names the library and its defect. `harm` says what happened, for a defect whose cause is not known.
 pub(crate) fn title(finding: &Finding, harm: &str) -> Option<String> {
     let library = at_fault(finding)?;
-    Some(match finding.cause.as_deref().and_then(clients::cause) {
+    let cause = finding.cause.as_deref().and_then(causes::named);
+    Some(match cause.filter(|cause| cause.difference().is_some()) {
         Some(cause) => cause.brief.replacen(THE_CLIENT, library, 1),
         None => format!("{library}: {harm}"),
     })

@@ -6,7 +6,7 @@ use super::plain;
 use super::sequence::sequence;
 use super::setup::{Rows, Setup};
 use super::ticket::{Block, OTHER_SETTINGS, fit};
-use perjury_report::catalogue::published::PUBLISHED;
+use perjury_report::catalogue::published;
 use perjury_report::report::Report;
 
 /// The report as Markdown, ending with a newline.
@@ -101,7 +101,7 @@ fn escape(text: &str) -> String {
 /// Whether the word may name a person, an issue, a pull request or an address.
 fn links(word: &str) -> bool {
     // The catalogue's own addresses stay links, except where GitHub would tell the other issue of every such ticket.
-    if PUBLISHED.iter().any(|bug| bug.link == word && !word.contains("github.com")) {
+    if published::all().any(|bug| bug.link == word && !word.contains("github.com")) {
         return false;
     }
     let word = word.to_ascii_lowercase();

@@ -3,6 +3,7 @@
 use super::{is_harmless, plain};
 use perjury_report::catalogue;
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
+use perjury_report::catalogue::causes::{self, Source};
 use perjury_report::finding::Finding;
 use perjury_report::phrases::{self, OF_LOSS, proved, qualified};
 use perjury_report::report::{Anomaly, Judgement, Report, Verdict};
@@ -74,10 +75,9 @@ pub(crate) fn title(report: &Report) -> String {
         return shortened(&title);
     }
     let violation = finding.filter(|finding| finding.judgement == Judgement::Violation);
-    if let Some(defect) =
-        violation.and_then(|finding| super::defects::title(finding.cause.as_deref()?))
-    {
-        return defect.to_owned();
+    let cause = violation.and_then(|finding| causes::named(finding.cause.as_deref()?));
+    if let Some(Source::Cluster { title, .. }) = cause.map(|cause| &cause.source) {
+        return (*title).to_owned();
     }
     let what = if report.ledger.is_some() { words::capital(&what) } else { what };
     let Some((fault, cause)) = subject.and_then(|one| proved(report, one.name)) else {
@@ -125,4 +125,18 @@ pub(crate) fn counted(report: &Report, name: &str, anomaly: &Anomaly) -> String 
         );
     }
     phrases::counted(report, entry, anomaly)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_title_of_every_cause_fits() {
+        for cause in causes::ALL {
+            if let Source::Cluster { title, .. } = cause.source {
+                assert!(title.len() <= TITLE_CHARS_MAX, "{}", cause.name);
+            }
+        }
+    }
 }

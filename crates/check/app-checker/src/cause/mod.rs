@@ -9,16 +9,17 @@ use crate::point::{Action, Failure};
 use crate::trial::{Exchange, Trial};
 use crate::wire::{Wire, is_plain};
 use perjury_history::wire::{Api, Request};
+use perjury_report::catalogue::causes;
 
-/// A proved cause. Its name has an entry in the catalogue's briefs.
+/// A proved cause.
 pub(crate) struct Cause {
     pub(crate) name: &'static str,
     pub(crate) why: String,
     pub(crate) remedy: &'static str,
 }
 
-fn cause(name: &'static str, why: String, remedy: &'static str) -> Option<Cause> {
-    Some(Cause { name, why, remedy })
+fn cause(cause: &causes::Cause, why: String, remedy: &'static str) -> Option<Cause> {
+    Some(Cause { name: cause.name, why, remedy })
 }
 
 /// A damaged trial, with what the others show.
@@ -40,7 +41,7 @@ impl<'t> Case<'t> {
     pub(crate) fn cause(&self, harm: Harm) -> Option<Cause> {
         match harm {
             Harm::Aborted => cause(
-                "reads-aborted-input",
+                causes::READS_ABORTED_INPUT,
                 "Its consumer delivered records of aborted transactions.".into(),
                 "Read the input with isolation.level=read_committed.",
             ),
@@ -114,10 +115,10 @@ impl<'t> Case<'t> {
                 self.resumed()
             );
             let remedy = "Send the output with the transactional producer, inside the transaction that commits the offsets.";
-            return cause("output-outside-transaction", why, remedy);
+            return cause(causes::OUTPUT_OUTSIDE_TRANSACTION, why, remedy);
         }
         self.rehearsed().has_offsets_outside().then(|| Cause {
-            name: "offsets-outside-transaction",
+            name: causes::OFFSETS_OUTSIDE_TRANSACTION.name,
             why: format!(
                 "It commits its offsets outside the transaction that holds its output, so one took effect without the other.{}",
                 self.resumed()
@@ -147,7 +148,7 @@ impl<'t> Case<'t> {
         if self.wire.writes().any(|write| write.acks == 0) {
             let why = "It writes with acks=0, so it cannot know that its output never arrived.";
             return cause(
-                "output-not-acknowledged",
+                causes::OUTPUT_NOT_ACKNOWLEDGED,
                 format!("{why}{}", self.resumed()),
                 "Set acks=all.",
             );
@@ -203,17 +204,17 @@ impl<'t> Case<'t> {
         match point.api()? {
             _ if !trial.exits.is_empty() && self.passing_commit().is_none() => None,
             Api::Produce(_) if has_aborted => cause(
-                "abort-without-rewind",
+                causes::ABORT_WITHOUT_REWIND,
                 "It aborted a transaction, and then committed later offsets without processing its records again.".into(),
                 "After an abort, seek to the committed offsets, or end the process.",
             ),
             Api::Produce(topic) => cause(
-                "failed-write-ignored",
+                causes::FAILED_WRITE_IGNORED,
                 format!("A write to {topic} failed. The application moved past these records all the same."),
                 "Do not move past a record whose send has failed: send it again, or end the process.",
             ),
             Api::Call(service) => cause(
-                "failed-call-ignored",
+                causes::FAILED_CALL_IGNORED,
                 format!("A call to {service} failed{how}. The application moved past these records all the same."),
                 "Do not move past a record whose call has failed: retry until it succeeds, or end the process without a commit.",
             ),
@@ -226,7 +227,7 @@ impl<'t> Case<'t> {
         let is_proved = self.wire.app.inputs.is_empty()
             && self.wire.writes().any(|write| !write.exchange.is_ok());
         is_proved.then(|| Cause {
-            name: "forgotten-before-acknowledged",
+            name: causes::FORGOTTEN_BEFORE_ACKNOWLEDGED.name,
             why: "It ended before Kafka had acknowledged its writes, and its successor did not send these records.".into(),
             remedy: "Keep each record in durable storage until Kafka has acknowledged it.",
         })
@@ -247,7 +248,7 @@ impl<'t> Case<'t> {
                     "Store the position in the same transaction as the effects, and begin at the earliest offset without one."
                 }
             };
-            return cause("resumed-beyond-commit", why, remedy);
+            return cause(causes::RESUMED_BEYOND_COMMIT, why, remedy);
         }
         let is_passed =
             |one: &&Input| trial.starts(&one.partition).any(|(_, start)| start > one.offset);
@@ -262,7 +263,7 @@ impl<'t> Case<'t> {
                 one.offset, one.partition
             );
             return cause(
-                "join-state-lost",
+                causes::JOIN_STATE_LOST,
                 why,
                 "Store the records that wait for a match before you commit their offsets.",
             );
@@ -271,7 +272,7 @@ impl<'t> Case<'t> {
             "It resumed at offset {start}, so no commit lost these records. It read them again, and skipped them."
         );
         cause(
-            "read-again-and-skipped",
+            causes::READ_AGAIN_AND_SKIPPED,
             why,
             "Mark a record as done only together with its effect, or after it, and let a mark that only reserves it expire.",
         )
@@ -286,7 +287,7 @@ impl<'t> Case<'t> {
                 "While it shut down, it committed offset {offset} for records that it had not finished.{resumed}"
             );
             let remedy = "Finish the records that you have polled, and flush the producer before you close the consumer.";
-            return cause("commit-on-shutdown", why, remedy);
+            return cause(causes::COMMIT_ON_SHUTDOWN, why, remedy);
         }
         if is_plain(commit) && self.wire.app.outputs().next().is_some() {
             let why = format!(
@@ -296,11 +297,11 @@ impl<'t> Case<'t> {
                 Some(true) => {
                     let remedy =
                         "Flush the producer before you commit. Check the result of every send too.";
-                    return cause("commit-before-flush", why, remedy);
+                    return cause(causes::COMMIT_BEFORE_FLUSH, why, remedy);
                 }
                 None => {
                     let remedy = "Commit only after you have processed the records and flushed the producer.";
-                    return cause("commit-before-output", why, remedy);
+                    return cause(causes::COMMIT_BEFORE_OUTPUT, why, remedy);
                 }
                 Some(false) => {}
             }
@@ -308,13 +309,13 @@ impl<'t> Case<'t> {
         let why =
             format!("It committed offset {offset} before it had processed these records.{resumed}");
         let remedy = "Commit after the work, and only the offsets of records that are done.";
-        cause("commit-before-work", why, remedy)
+        cause(causes::COMMIT_BEFORE_WORK, why, remedy)
     }
 
     fn retry(&self, what: &str) -> Option<Cause> {
         let is_proved = self.is_failed_write() && self.wire.writes().any(|write| !write.idempotent);
         is_proved.then(|| Cause {
-            name: "producer-not-idempotent",
+            name: causes::PRODUCER_NOT_IDEMPOTENT.name,
             why: format!("Its producer is not idempotent, and {what}."),
             remedy: "Set enable.idempotence=true.",
         })
@@ -333,7 +334,7 @@ impl<'t> Case<'t> {
                 "The answer to a call to {service} was lost. It went on, and the effect happened again."
             );
             return cause(
-                "effect-not-idempotent",
+                causes::EFFECT_NOT_IDEMPOTENT,
                 why,
                 "Make the effect idempotent, for example with a unique key.",
             );
@@ -351,20 +352,24 @@ impl<'t> Case<'t> {
             let why = format!(
                 "It commits the offset of the last record that it processed, and not that of the next.{resumed}"
             );
-            return cause("last-offset-committed", why, "Commit the record's offset plus one.");
+            return cause(
+                causes::LAST_OFFSET_COMMITTED,
+                why,
+                "Commit the record's offset plus one.",
+            );
         }
         if !app.promises(Promise::AtLeastOnce) {
             let why =
                 format!("It processed these records before their offsets were committed.{resumed}");
             let remedy = "Commit the offsets, wait for the response, and only then do the work.";
-            return cause("work-before-commit", why, remedy);
+            return cause(causes::WORK_BEFORE_COMMIT, why, remedy);
         }
         if self.has_own_position {
             let why = format!(
                 "It keeps its position outside Kafka. It had stored these effects, but not the position after them.{resumed}"
             );
             return cause(
-                "position-outside-transaction",
+                causes::POSITION_OUTSIDE_TRANSACTION,
                 why,
                 "Store the position in the same transaction as the effects.",
             );
@@ -374,11 +379,11 @@ impl<'t> Case<'t> {
                 "It had written these effects, but not committed their offsets.{resumed} Doing the work again repeated them."
             );
             let remedy = "Make the effect idempotent, for example with a unique key, or store the offsets in the same transaction as the effect.";
-            return cause("effect-not-idempotent", why, remedy);
+            return cause(causes::EFFECT_NOT_IDEMPOTENT, why, remedy);
         }
         self.outside().or_else(|| {
             self.wire.writes().any(|write| !write.transactional).then(|| Cause {
-                name: "no-transaction",
+                name: causes::NO_TRANSACTION.name,
                 why: format!("It had written this output without a transaction, and not yet committed the offsets.{resumed}"),
                 remedy: "Write the output and commit the offsets in one transaction.",
             })
@@ -392,6 +397,6 @@ impl<'t> Case<'t> {
         let why = "It does not keep the order of a key's records even without a fault.";
         let remedy =
             "Process the records of one key one after the other, for example in one thread.";
-        cause("unordered-work", why.into(), remedy)
+        cause(causes::UNORDERED_WORK, why.into(), remedy)
     }
 }

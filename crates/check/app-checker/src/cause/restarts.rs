@@ -5,6 +5,7 @@ use crate::entry::{Input, Stall, Strike};
 use crate::point::When;
 use crate::trial::Exchange;
 use perjury_history::wire::{Api, Offsets, Request};
+use perjury_report::catalogue::causes;
 use perjury_report::words;
 
 const COPE: &str = "Make the startup code handle whatever a crash leaves behind, such as a lock file or a file that is half written.";
@@ -49,17 +50,17 @@ impl<'t> Case<'t> {
         let meanwhile = format!("for {} s{meanwhile}", ms / 1000);
         match exit {
             Some(how) => cause(
-                "ends-at-every-start",
+                causes::ENDS_AT_EVERY_START,
                 format!("It ended ({how}) each time that it was started, {meanwhile}."),
                 COPE,
             ),
             None if end.trouble.is_some() => cause(
-                "idle-after-restart",
+                causes::IDLE_AFTER_RESTART,
                 format!("It did no work {meanwhile}. A restart did not help."),
                 COPE,
             ),
             None => cause(
-                "idle-until-restart",
+                causes::IDLE_UNTIL_RESTART,
                 format!("It did no work {meanwhile}, and went on only when it was restarted."),
                 "End the process when its work stops, so that it is restarted. If a liveness probe does that, give --liveness-probe.",
             ),
@@ -80,7 +81,7 @@ impl<'t> Case<'t> {
         };
         if trial.strikes.iter().any(is_stopped) {
             return cause(
-                "commit-on-shutdown",
+                causes::COMMIT_ON_SHUTDOWN,
                 format!(
                     "At SIGTERM it gave up records whose work kept failing, and committed offset {offset}.{}",
                     self.resumed()
@@ -92,7 +93,7 @@ impl<'t> Case<'t> {
             trial.starts(&self.record.partition).filter(|(one, _)| one.process == commit.process);
         match self.api()? {
             Api::Call(service) if fetches.all(|(fetch, _)| failed.at < fetch.at) => cause(
-                "failed-call-ignored",
+                causes::FAILED_CALL_IGNORED,
                 format!(
                     "A call to {service} failed while it started. It went on, and moved past these records without their effects."
                 ),
@@ -114,7 +115,7 @@ impl<'t> Case<'t> {
         let has_idled =
             trial.exchanges.iter().any(|one| one.process == commit.process && one.at < reached);
         (has_idled && offset > end).then(|| Cause {
-            name: "commit-beyond-end",
+            name: causes::COMMIT_BEYOND_END.name,
             why: format!("It committed offset {offset} while {partition} ended at {end}.{}", self.resumed()),
             remedy: "Commit the offset of the last record that you processed plus one, and no more.",
         })

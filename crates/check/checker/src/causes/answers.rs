@@ -9,13 +9,13 @@ use super::records::slots;
 use crate::cold::Gather;
 use crate::facts::Context;
 use crate::finding::Step;
-use crate::names::cause;
 use crate::observations::Op;
 use crate::rules::description::{Lookup, Record};
 use crate::rules::observe::Observations;
 use crate::words::duration;
 use perjury_model::groups::Assignment;
 use perjury_model::log::LeaderEpoch;
+use perjury_report::catalogue::causes;
 use std::collections::BTreeSet;
 
 /// The leader of the topic-partition between two rows, if it was one node and no fault hit it.
@@ -79,7 +79,7 @@ pub(super) fn of_largest(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
     let done =
         format!("asked for the record with the largest timestamp, and was told offset {told}");
     chain.push(did(ctx, Step::Read, row, Some(node), done));
-    Some(Proof::new(cause::LARGEST_TIMESTAMP_MISPLACED, why, name, chain))
+    Some(Proof::new(causes::LARGEST_TIMESTAMP_MISPLACED, why, name, chain))
 }
 
 /// Proves that a lookup by time skipped the case's record.
@@ -112,7 +112,7 @@ pub(super) fn by_time(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pro
     let mut chain = case.steps_with_record(ctx);
     chain.retain(|link| link.op != Some(row as u64));
     chain.push(did(ctx, Step::Read, row, Some(node), done));
-    Some(Proof::new(cause::TIME_SEARCH_PASSES_OVER, why, name, chain))
+    Some(Proof::new(causes::TIME_SEARCH_PASSES_OVER, why, name, chain))
 }
 
 /// Proves that a leader returned nothing to a group's consumers although it had a record. A single consumer may simply not
@@ -136,7 +136,7 @@ pub(super) fn nothing(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pro
         members.len(),
         duration(case.duration?),
     );
-    Some(Proof::new(cause::NEW_RECORDS_WITHHELD, why, name, case.steps(ctx)))
+    Some(Proof::new(causes::NEW_RECORDS_WITHHELD, why, name, case.steps(ctx)))
 }
 
 /// The same of a single consumer: one leader had the record for as long as the consumer waited.
@@ -148,7 +148,7 @@ pub(super) fn possibly_withheld(
     let until = sent.saturating_add(case.duration?);
     let replicas = ctx.model.logs.of(case.partition)?;
     (replicas.leader_at(sent)? == replicas.leader_at(until)?)
-        .then(|| PossibleCause::new(cause::NEW_RECORDS_WITHHELD))
+        .then(|| PossibleCause::new(causes::NEW_RECORDS_WITHHELD))
 }
 
 /// Proves that a leader acknowledged a deletion, and moved the beginning of its log only as far as the case's record.
@@ -174,5 +174,5 @@ pub(super) fn not_deleted(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option
     );
     let mut chain = case.steps(ctx);
     chain.extend(chain::cut(ctx, &name, moved));
-    Some(Proof::new(cause::BEGINNING_KEPT, why, name, chain))
+    Some(Proof::new(causes::BEGINNING_KEPT, why, name, chain))
 }

@@ -7,9 +7,10 @@ use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach};
 use crate::facts::recovery::stalls;
 use crate::finding::{Link, Step};
-use crate::names::{self, cause};
+use crate::names;
 use crate::observations::{ClientCrash, says_batch_expired};
 use crate::rules::description::Description;
+use perjury_report::catalogue::causes;
 
 /// Proves that a record reached the wrong partition in the buffer of a batch that had expired.
 ///
@@ -49,7 +50,7 @@ pub(super) fn overwritten(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option
          {other}, so they reached broker {node}, which never led that partition."
     );
     Some(
-        Proof::new(cause::EXPIRED_BATCH_OVERWRITTEN, why, name.to_owned(), chain)
+        Proof::new(causes::EXPIRED_BATCH_OVERWRITTEN, why, name.to_owned(), chain)
             .reaching([Reach::offsets(Damage::Exposed, offset, offset)]),
     )
 }
@@ -84,5 +85,5 @@ pub(super) fn dropped(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Proof {
     let why = format!(
         "The client completed a commit of acknowledgements with neither a confirmation nor an error for {name}."
     );
-    Proof::new(cause::ACKNOWLEDGEMENT_DROPPED, why, name, case.steps(ctx))
+    Proof::new(causes::ACKNOWLEDGEMENT_DROPPED, why, name, case.steps(ctx))
 }

@@ -8,9 +8,9 @@ use crate::facts::Context;
 use crate::facts::reach::Damage;
 use crate::facts::removals::is_aborted;
 use crate::finding::Link;
-use crate::names::cause;
 use crate::words;
 use perjury_history::trace::{Replica, Trace};
+use perjury_report::catalogue::causes;
 use std::ops::Range;
 
 pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof> {
@@ -28,14 +28,14 @@ pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof
         let why = format!(
             "Compaction of {key} removed the newest value of a record key and kept an older one."
         );
-        Some(Proof::new(cause::COMPACTION_KEPT_OLDER, why, key.to_owned(), case.steps(ctx)))
+        Some(Proof::new(causes::COMPACTION_KEPT_OLDER, why, key.to_owned(), case.steps(ctx)))
     };
     let proof = missed_tombstone(ctx, case, key).or_else(by_compaction)?;
     Some(proof.reaching(case.same_record(ctx, Damage::Missing)))
 }
 
 pub(super) fn possible_cause(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<PossibleCause> {
-    let possible = PossibleCause::new(cause::COMPACTION_KEPT_OLDER)
+    let possible = PossibleCause::new(causes::COMPACTION_KEPT_OLDER)
         .reaching(case.same_record(ctx, Damage::Missing));
     (case.has_older_value && was_compacted(ctx, case)?).then_some(possible)
 }
@@ -64,7 +64,7 @@ fn missed_tombstone(ctx: &Context<'_>, case: &CaseToExplain<'_>, key: &str) -> O
         "{away} Meanwhile a key of {key} was deleted, and compaction removed its tombstone. The broker never received the tombstone, and \
          returned the deleted value once it became leader."
     );
-    Some(Proof::new(cause::REPLICA_MISSED_TOMBSTONE, why, key.to_owned(), chain))
+    Some(Proof::new(causes::REPLICA_MISSED_TOMBSTONE, why, key.to_owned(), chain))
 }
 
 /// Whether the segments show a deleted value without its tombstone also where no broker was away. Then compaction does that by itself,
@@ -74,7 +74,7 @@ fn is_on_all_replicas(trace: &Trace) -> bool {
         let records = replica.batches.iter().flat_map(|batch| &batch.records);
         records.map(|one| one.offset).max().is_some_and(|last| Some(last) < trace.case.offset)
     };
-    trace.case.finding == cause::REPLICA_MISSED_TOMBSTONE
+    trace.case.finding == causes::REPLICA_MISSED_TOMBSTONE.name
         && trace.replicas.len() > 1
         && trace.replicas.iter().all(has_only_older)
 }
@@ -101,7 +101,7 @@ pub(super) fn missed_marker(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Opti
         "{away} Meanwhile a transaction in {key} was aborted, and compaction removed its marker. The broker never received the marker, \
          so in its log the producer's next commit applied to the aborted record too."
     );
-    Some(Proof::new(cause::REPLICA_MISSED_MARKER, why, key, chain).reaching(
+    Some(Proof::new(causes::REPLICA_MISSED_MARKER, why, key, chain).reaching(
         case.same_record(ctx, if aborted == written { Damage::Exposed } else { Damage::Missing }),
     ))
 }

@@ -17,7 +17,6 @@ use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
-use crate::names::cause;
 use crate::rules::description::Record;
 use crate::rules::observe::Observations;
 use perjury_history::note::{ClusterNote, Observation};
@@ -25,6 +24,7 @@ use perjury_history::witness::Mismatch;
 use perjury_history::{KeyId, Note, Process, ReplicaStep, Scalar, StoredEpoch};
 use perjury_model::faults::Fault;
 use perjury_model::log::LeaderEpoch;
+use perjury_report::catalogue::causes;
 
 /// Proves why the case's value is at several offsets.
 pub(super) fn prove(
@@ -67,11 +67,11 @@ pub(super) fn prove(
             "A batch for {name} was sent again and is at offsets {first} and {second}: without idempotence no leader can tell a retry from \
              a new batch."
         );
-        (cause::RETRY_WITHOUT_IDEMPOTENCE, why)
+        (causes::RETRY_WITHOUT_IDEMPOTENCE, why)
     } else if let Some(refusal) = refusal(ctx, case) {
         let (why, restart) = refused_after_restart(ctx, refusal, before, [first, second])?;
         links.extend(restart);
-        (cause::RETRY_REFUSED, why)
+        (causes::RETRY_REFUSED, why)
     } else if let Some((sent, raised)) = raised(ctx, key, slot)
         && let stored = [(first, before.node), (second, after.node)]
             .map(|(offset, node)| stored(ctx, name, &raised, (offset, node)))
@@ -84,7 +84,7 @@ pub(super) fn prove(
             "The client's producer raised its epoch while a batch for {name} was not acknowledged, and sent it again: it is at offsets \
              {first} and {second}, since no leader recognises a retry across epochs."
         );
-        (cause::PRODUCER_EPOCH_RAISED, why)
+        (causes::PRODUCER_EPOCH_RAISED, why)
     } else if is_same_batch == Some(false) {
         // No leader can recognise another sequence number or epoch as a retry.
         return None;
@@ -115,12 +115,12 @@ fn retry_not_recognised(
             "Broker {node} became leader of {name} and wrote a batch a second time, although its log held the batch at offset {first}: it had forgotten the \
              producers' sequence numbers."
         );
-        (cause::PRODUCERS_FORGOTTEN, why)
+        (causes::PRODUCERS_FORGOTTEN, why)
     } else {
         let why = format!(
             "Broker {node} wrote the same batch to {name} twice, at offsets {first} and {second}: it did not recognise the retry."
         );
-        (cause::RETRY_APPENDED_AGAIN, why)
+        (causes::RETRY_APPENDED_AGAIN, why)
     };
     Proof::new(cause, why, name.to_owned(), links).reaching(reach(ctx, case))
 }
@@ -141,7 +141,7 @@ fn same_batch_twice(
     );
     let is_proved = batch.producer >= 0 && is_same_batch(ctx, case, offsets)?;
     is_proved.then(|| {
-        Proof::new(cause::RETRY_APPENDED_AGAIN, why, name.to_owned(), links)
+        Proof::new(causes::RETRY_APPENDED_AGAIN, why, name.to_owned(), links)
             .reaching(reach(ctx, case))
     })
 }
@@ -217,8 +217,8 @@ pub(super) fn possible_cause(
     seen: &Observations,
     case: &CaseToExplain<'_>,
 ) -> Option<PossibleCause> {
-    (prove(ctx, seen, case)?.cause == cause::PRODUCERS_FORGOTTEN).then(|| {
-        PossibleCause::new(cause::RETRY_APPENDED_AGAIN).reaching(reach(ctx, case)).undermining()
+    (prove(ctx, seen, case)?.cause == causes::PRODUCERS_FORGOTTEN).then(|| {
+        PossibleCause::new(causes::RETRY_APPENDED_AGAIN).reaching(reach(ctx, case)).undermining()
     })
 }
 
@@ -237,7 +237,7 @@ pub(super) fn possibly_overtaken(
     ctx.model.faults.last_during(sent, answered, holds_back)?;
     is_same_batch(ctx, case, [first, second])
         .is_none()
-        .then(|| PossibleCause::new(cause::RETRY_APPENDED_AGAIN).reaching(reach(ctx, case)))
+        .then(|| PossibleCause::new(causes::RETRY_APPENDED_AGAIN).reaching(reach(ctx, case)))
 }
 
 /// The operation that shows a copy, at this offset of the leader's log.

@@ -16,7 +16,7 @@ use crate::observations::Op;
 use crate::report::Owner;
 use crate::rules::description::Description;
 use crate::rules::observe::Observations;
-use perjury_report::catalogue::published::Published;
+use perjury_report::catalogue::causes::Cause;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,7 +66,7 @@ fn is_of_copies(judged: &Judged<'_>) -> bool {
 /// The cases of each finding. Both the findings and their anomalies are in the order in which they are told.
 fn groups<'j>(ctx: &'j Context<'j>, anomalies: &[&'j Judged<'j>], fates: Fates) -> Vec<Group<'j>> {
     let mut sought = anomalies.to_vec();
-    sought.retain(|one| one.is_violated() || provers::of(ctx, &one.rule, false).next().is_some());
+    sought.retain(|one| one.is_violated() || provers::of(ctx, one.name(), false).next().is_some());
     // A torn transaction also loses records, and says more than they do.
     sought.order_by_key(|one| (!one.is_violated(), one.name() != names::TORN_TRANSACTION));
     if sought.is_empty() {
@@ -152,7 +152,7 @@ fn finding(ctx: &Context<'_>, seen: &Observations, group: &mut Group<'_>) -> Opt
     let mut finding = Finding {
         signature: group.signature.clone(),
         explains: group.parts[1..].iter().map(|part| part.judged.name().to_owned()).collect(),
-        cause: group.cause.map(str::to_owned),
+        cause: group.cause.map(|cause| cause.name.to_owned()),
         fault: proofs
             .first()
             .and_then(|_| finding_fault::of_all(ctx, &group.parts[part].cases, &proofs)),
@@ -174,8 +174,7 @@ fn completed(ctx: &Context<'_>, mut finding: Finding, group: &mut Group<'_>) -> 
         .iter()
         .map(|part| (part.judged.name().to_owned(), part.cases.worst_count()))
         .collect();
-    harm.published =
-        cause.and_then(Published::of).is_some_and(|bug| bug.affects(ctx.system()));
+    harm.published = cause.and_then(Cause::published).is_some_and(|bug| bug.affects(ctx.system()));
     finding.at_fault = party::at_fault(ctx, &finding, partitions_of(parts).as_ref());
     let Part { judged, cases } = &mut parts[0];
     if let Some(first) = cases.listed.first_mut()

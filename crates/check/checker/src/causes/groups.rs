@@ -11,12 +11,10 @@ use super::loss::{self, Placed};
 use super::proof::{PossibleCause, Proof};
 use super::records::slots;
 use super::rollbacks::{self, OFFSETS};
-use crate::catalogue::brief::Cause;
 use crate::facts::Context;
 use crate::facts::expiry::expired;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::Link;
-use crate::names::cause;
 use crate::observations::period;
 use crate::observations::{Committed, moves, reads_count};
 use crate::rules::observe::Observations;
@@ -24,6 +22,7 @@ use perjury_model::Period;
 use perjury_model::commits::{Commits, Range};
 use perjury_model::leaders::ELECTION_DELAY_NS;
 use perjury_model::log::CoordinatorChange;
+use perjury_report::catalogue::causes::{self, Cause};
 
 /// How far an in-sync follower's high watermark may lag: `replica.lag.time.max.ms` is 30000 by default.
 const IN_SYNC_LAG_NS: i64 = 30_000_000_000;
@@ -53,7 +52,7 @@ pub(super) fn gone_back(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<P
         let why = "The coordinator did not change, but returned an older commit than the last one that it had accepted.";
         let proof = || {
             Proof::new(
-                cause::OLDER_COMMIT_ANSWERED,
+                causes::OLDER_COMMIT_ANSWERED,
                 why.to_owned(),
                 case.partition.to_owned(),
                 links,
@@ -68,7 +67,7 @@ pub(super) fn gone_back(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<P
     links.push(Link { label: "becomes the coordinator".into(), text, ..elected(ctx, new, "") });
     let cause = lost_in(ctx, &Resumed::of(ctx, case)?, change)?;
     let why = match new.watermark.zip(new.start) {
-        Some((known, end)) if cause == cause::NEW_COORDINATOR_BEHIND => format!(
+        Some((known, end)) if cause == causes::NEW_COORDINATOR_BEHIND => format!(
             "Broker {} took over as coordinator with a high watermark of {known} in {key}, whose log ended at {end}. It \
              answered without the newest commits, which were above that watermark.",
             new.node
@@ -86,7 +85,7 @@ fn lost_in(
     ctx: &Context<'_>,
     resumed: &Resumed<'_>,
     CoordinatorChange { new, .. }: CoordinatorChange<'_>,
-) -> Option<Cause> {
+) -> Option<&'static Cause> {
     let lost = Vec::from_iter(resumed.commits.lost_by(resumed.commit(), resumed.row.min(new.row)));
     let oldest = lost.iter().filter_map(|commit| ctx.history.time(commit.row)).min();
     match new
@@ -99,13 +98,13 @@ fn lost_in(
         Some(above) => {
             let is_recent =
                 oldest.is_none_or(|oldest| new.time.saturating_sub(oldest) <= IN_SYNC_LAG_NS);
-            (lost.len() as u64 <= above && is_recent).then_some(cause::NEW_COORDINATOR_BEHIND)
+            (lost.len() as u64 <= above && is_recent).then_some(causes::NEW_COORDINATOR_BEHIND)
         }
         // If the log lost its end, the commits may have been there.
         None => {
             let since = Period { from: oldest.unwrap_or(new.time), to: i64::MAX };
             (!ctx.model.coordinator_truncated(OFFSETS, since))
-                .then_some(cause::COMMITS_LOST_WITH_COORDINATOR)
+                .then_some(causes::COMMITS_LOST_WITH_COORDINATOR)
         }
     }
 }
@@ -127,13 +126,13 @@ pub(super) fn replaced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pr
             chain::named(ctx, "consumer", given),
             chain::named(ctx, "consumer", went_on),
         );
-        (cause::REBALANCE_DID_NOT_WAIT, why)
+        (causes::REBALANCE_DID_NOT_WAIT, why)
     } else {
         claimed?;
         let why = format!(
             "The coordinator accepted a commit of {key} from a member of an earlier generation, which no longer owned the partition."
         );
-        (cause::OLD_GENERATION_ACCEPTED, why)
+        (causes::OLD_GENERATION_ACCEPTED, why)
     };
     Some(Proof::new(cause, why, key, case.steps_with_record(ctx)))
 }
@@ -223,13 +222,13 @@ fn moved(
                 "Groups resume one record too late: offset {offset} of {key} was committed as the next one to read, but treated as the \
                  last one processed."
             );
-            (cause::COMMIT_TAKEN_FOR_LAST, why)
+            (causes::COMMIT_TAKEN_FOR_LAST, why)
         }
         (false, true) => {
             let why = format!(
                 "The coordinator stored offset {reply} of {key}, the end of the log, instead of offset {offset}, which a member committed."
             );
-            (cause::END_OF_LOG_COMMITTED, why)
+            (causes::END_OF_LOG_COMMITTED, why)
         }
         _ => return None,
     };
@@ -302,9 +301,9 @@ pub(super) fn possible_causes_ahead(
         .map(|range| Reach::offsets(Damage::Missing, range.low, last));
     let possible = |cause| PossibleCause::new(cause).reaching(skipped);
     let all = [
-        commits.has(last, row).then(|| possible(cause::COMMIT_TAKEN_FOR_LAST)),
+        commits.has(last, row).then(|| possible(causes::COMMIT_TAKEN_FOR_LAST)),
         // The coordinator's replica may lag, so that its end is one record after the commit although the leader's is further.
-        was_sent.then(|| possible(cause::END_OF_LOG_COMMITTED).undermining()),
+        was_sent.then(|| possible(causes::END_OF_LOG_COMMITTED).undermining()),
     ];
     // A commit of unknown outcome may take effect at any time. A position beyond it may still be behind the last confirmed commit.
     let is_behind =
@@ -325,7 +324,7 @@ pub(super) fn possible_causes_behind(
     let mut all = Vec::new();
     if resumed.is_at_earlier_commit() {
         // A coordinator that returns older commits does so after a failover too.
-        all.push(PossibleCause::new(cause::OLDER_COMMIT_ANSWERED).undermining());
+        all.push(PossibleCause::new(causes::OLDER_COMMIT_ANSWERED).undermining());
         all.extend(
             change.and_then(|change| lost_in(ctx, &resumed, change)).map(PossibleCause::new),
         );
@@ -339,7 +338,7 @@ pub(super) fn possible_causes_behind(
             .and_then(|slot| table.writer(slot))
             .is_none_or(|written| written > proof)
         {
-            all.push(PossibleCause::new(cause::COMMIT_TAKEN_FOR_LAST));
+            all.push(PossibleCause::new(causes::COMMIT_TAKEN_FOR_LAST));
         }
         let last = high.saturating_sub(1);
         if case.log(ctx).is_some_and(|log| log.first_without(last, from, to).is_some()) {
@@ -360,5 +359,5 @@ pub(super) fn possibly_not_waited(
     case: &CaseToExplain<'_>,
 ) -> Option<PossibleCause> {
     ctx.observed().ownership.assigned_in(case.partition, case.promise?)?;
-    Some(PossibleCause::new(cause::REBALANCE_DID_NOT_WAIT).undermining())
+    Some(PossibleCause::new(causes::REBALANCE_DID_NOT_WAIT).undermining())
 }

@@ -9,11 +9,11 @@ use super::chain::{self, elected};
 use super::proof::{PossibleCause, Proof};
 use crate::facts::Context;
 use crate::finding::{Link, Step};
-use crate::names::cause;
 use crate::observations::period;
 use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LEADER_EPOCH, Op};
 use perjury_model::Period;
 use perjury_model::log::LeaderEpoch;
+use perjury_report::catalogue::causes;
 
 /// Proves why the later of the case's two responses had a lower offset.
 pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof> {
@@ -59,13 +59,13 @@ pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof
             "Broker {} became leader of {name} and reported the end of the log before it knew how far its predecessor had committed.",
             term.node
         );
-        (cause::NEW_LEADER_BEHIND, why, [former, Some(term.node)])
+        (causes::NEW_LEADER_BEHIND, why, [former, Some(term.node)])
     } else if !by_new && had_answered && less <= start {
         let why = format!(
             "Broker {} had been deposed as leader of {name} but kept answering with stale data.",
             former?
         );
-        (cause::DEPOSED_LEADER_ANSWERS, why, [Some(term.node), former])
+        (causes::DEPOSED_LEADER_ANSWERS, why, [Some(term.node), former])
     } else {
         return None;
     };
@@ -93,6 +93,6 @@ pub(super) fn possible_causes(
         |row: &&usize| matches!(ctx.history.op(**row), Op::ListOffsets | Op::OffsetsForTimes);
     let asked = *case.rows.iter().rfind(is_query)?;
     ctx.model.leaders.election(case.partition, period(ctx.history, ctx.began(asked), asked))?;
-    let both = [cause::DEPOSED_LEADER_ANSWERS, cause::NEW_LEADER_BEHIND].map(PossibleCause::new);
+    let both = [causes::DEPOSED_LEADER_ANSWERS, causes::NEW_LEADER_BEHIND].map(PossibleCause::new);
     prove(ctx, case).is_none().then(|| both.into())
 }

@@ -5,12 +5,10 @@ use super::case::CaseToExplain;
 use super::chain::{self, cut, elected, operation};
 use super::proof::Proof;
 use super::records::slots;
-use crate::catalogue::brief::Cause;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
-use crate::names::cause;
 use crate::rules::observe::Observations;
 use crate::words;
 use perjury_history::{KeyId, ReplicaStep};
@@ -18,6 +16,7 @@ use perjury_model::Answer;
 use perjury_model::faults::Fault;
 use perjury_model::leaders::ELECTION_DELAY_NS;
 use perjury_model::log::{Fate, LeaderEpoch, PartitionLog, Promised, ReplicaEvent, Whereabouts};
+use perjury_report::catalogue::causes::{self, Cause};
 
 /// A value at an offset.
 #[derive(Debug, Clone, Copy)]
@@ -39,21 +38,21 @@ struct Record<'c> {
 
 /// A cause with its sentence and its steps.
 struct Explanation {
-    cause: Cause,
+    cause: &'static Cause,
     why: String,
     links: Vec<Link>,
 }
 
 /// The cause of a fate in which a later leader lacks a record.
-pub(super) fn cause_of(fate: Fate<'_>, is_acknowledged: bool) -> Option<Cause> {
+pub(super) fn cause_of(fate: Fate<'_>, is_acknowledged: bool) -> Option<&'static Cause> {
     Some(match fate {
-        Fate::LostAtRestart(_) => cause::NOT_ON_DISK,
-        Fate::LostWithLastReplica { .. } => cause::LAST_REPLICA_LOST_TAIL,
-        Fate::TruncatedBySuccessor(_) => cause::LEADER_CUT_ITS_LOG,
-        Fate::UncleanElection => cause::UNCLEAN_ELECTION,
-        Fate::NotReplicated if is_acknowledged => cause::ACKNOWLEDGED_EARLY,
-        Fate::NotReplicated => cause::SERVED_UNCOMMITTED,
-        Fate::DivergentTail { .. } => cause::DIVERGENT_LOG_KEPT,
+        Fate::LostAtRestart(_) => causes::NOT_ON_DISK,
+        Fate::LostWithLastReplica { .. } => causes::LAST_REPLICA_LOST_TAIL,
+        Fate::TruncatedBySuccessor(_) => causes::LEADER_CUT_ITS_LOG,
+        Fate::UncleanElection => causes::UNCLEAN_ELECTION,
+        Fate::NotReplicated if is_acknowledged => causes::ACKNOWLEDGED_EARLY,
+        Fate::NotReplicated => causes::SERVED_UNCOMMITTED,
+        Fate::DivergentTail { .. } => causes::DIVERGENT_LOG_KEPT,
         Fate::StartMoved(_) | Fate::Kept => return None,
     })
 }
@@ -89,10 +88,12 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, placed: Placed) -> O
     };
     let proof = prove_before(ctx, seen, placed, i64::MAX);
     let earlier = match proof.as_ref().map(|proof| proof.cause) {
-        Some(cause::ACKNOWLEDGED_EARLY) => sent.zip(answered).and_then(|(sent, answered)| {
-            log.earlier_version_of_acknowledgement(offset, sent, answered)
-        }),
-        Some(cause::SERVED_UNCOMMITTED) => of_read(),
+        Some(cause) if cause == causes::ACKNOWLEDGED_EARLY => {
+            sent.zip(answered).and_then(|(sent, answered)| {
+                log.earlier_version_of_acknowledgement(offset, sent, answered)
+            })
+        }
+        Some(cause) if cause == causes::SERVED_UNCOMMITTED => of_read(),
         None if there.sent.is_none() && is_replaced() => of_read(),
         // A transaction completes long after its records were acknowledged.
         None if there.sent.is_some_and(|row| ctx.transactions().ended_in(row).is_some())
@@ -159,13 +160,13 @@ fn prove_before(
     links.extend(instead);
     let mut lost = vec![placed];
     // Whether a record was acknowledged or only served is a matter of each.
-    if let Some(next) = place.successor.filter(|_| cause != cause::SERVED_UNCOMMITTED) {
+    if let Some(next) = place.successor.filter(|_| cause != causes::SERVED_UNCOMMITTED) {
         lost.extend(cut_with(ctx, placed, place.writer, next.time, next.start));
     }
-    if cause == cause::TAKEN_FOR_RETRY {
+    if cause == causes::TAKEN_FOR_RETRY {
         lost.extend(rest_of_batch(ctx, placed));
     }
-    let is_deletion = matches!(cause, cause::RETENTION | cause::BEGINNING_DELETED);
+    let is_deletion = [causes::RETENTION, causes::BEGINNING_DELETED].contains(&cause);
     let deleted = is_deletion.then(|| log.deleted_with(record.promised)).flatten();
     let deleted =
         deleted.map(|offsets| Reach::offsets(Damage::Missing, *offsets.start(), *offsets.end()));
@@ -179,7 +180,7 @@ fn prove_before(
     };
     // The response that gave the batch an older record's offset is invalid for the same reason.
     let response =
-        (cause == cause::TAKEN_FOR_RETRY).then(|| Reach::offsets(Damage::Other, offset, offset));
+        (cause == causes::TAKEN_FOR_RETRY).then(|| Reach::offsets(Damage::Other, offset, offset));
     let reach = of_records(ctx, lost).chain(deleted).chain(rewritten).chain(response);
     Some(Proof::new(cause, why, record.name, links).reaching(reach))
 }
@@ -281,7 +282,8 @@ pub(super) fn discarded(
     links.push(first_promise(ctx, &record, leader));
     let gone = [vec![placed], cut_with(ctx, placed, leader, discard.time, None)].concat();
     Some(
-        Proof::new(cause::TOPIC_FORGOTTEN, why, record.name, links).reaching(of_records(ctx, gone)),
+        Proof::new(causes::TOPIC_FORGOTTEN, why, record.name, links)
+            .reaching(of_records(ctx, gone)),
     )
 }
 
@@ -375,12 +377,12 @@ fn start_moved(
     let is_legal =
         ctx.beginnings().explain(ctx, key, (slot, Some(offset)), Some(moved.row)).is_some();
     let (cause, remark) = if is_legal {
-        (cause::RETENTION, "as its settings allow")
+        (causes::RETENTION, "as its settings allow")
     } else if ctx.removals().deletion(ctx, key, (slot, Some(offset)), Some(moved.row)).is_some() {
         // A client has asked for that.
         return None;
     } else {
-        (cause::BEGINNING_DELETED, "which its settings do not allow")
+        (causes::BEGINNING_DELETED, "which its settings do not allow")
     };
     let why = format!(
         "Broker {} deleted the start of its log of {name}, including offset {offset}, {remark}.",
@@ -427,7 +429,7 @@ fn diverged(
         text,
     ));
     links.push(elected(ctx, leader, ", with other records there"));
-    Some(Explanation { cause: cause::DIVERGENT_LOG_KEPT, why, links })
+    Some(Explanation { cause: causes::DIVERGENT_LOG_KEPT, why, links })
 }
 
 /// The leader answered with the offset of an older record of the same idempotent producer. That one stayed, and nobody ever read this one.
@@ -464,7 +466,7 @@ fn taken_for_retry(
          it mistook the batch for a retry.",
         writer.node, record.name
     );
-    Some(Explanation { cause: cause::TAKEN_FOR_RETRY, why, links: Vec::new() })
+    Some(Explanation { cause: causes::TAKEN_FOR_RETRY, why, links: Vec::new() })
 }
 
 /// The records of the same producer that were acknowledged at the next offsets, and that nobody received. A response names only the first

@@ -16,12 +16,13 @@ use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
-use crate::names::{self, cause};
+use crate::names;
 use crate::observations::{Init, Op, period};
 use crate::par::locked;
 use perjury_history::{KeyId, Kind, Process};
 use perjury_model::transactions::{Ending, LateRequest, Transaction};
 use perjury_model::{Answer, Period};
+use perjury_report::catalogue::causes;
 
 /// The transaction that a case is about, as far as one topic-partition shows it.
 #[derive(Clone, Copy)]
@@ -129,7 +130,9 @@ impl<'c> Part<'c> {
 
     fn is_gap(&self, offset: i64) -> bool {
         let table = self.ctx.index.key(self.key);
-        super::records::slots(self.ctx, self.key, offset, None).iter().all(|slot| !table.was_polled(*slot))
+        super::records::slots(self.ctx, self.key, offset, None)
+            .iter()
+            .all(|slot| !table.was_polled(*slot))
     }
 
     /// Whether only a marker of its own can hide it: the next transaction of its producer here was committed and read, or there was none.
@@ -271,10 +274,10 @@ pub(super) fn prove<'c>(ctx: &'c Context<'c>, case: &CaseToExplain<'_>) -> Optio
         let why = format!(
             "{leader} did not tell read_committed consumers of {key} which transactions had been aborted."
         );
-        (cause::ABORTED_RECORDS_SERVED, why, vec![own.reach()])
+        (causes::ABORTED_RECORDS_SERVED, why, vec![own.reach()])
     } else if let Some(link) = late.clone().filter(|_| own.has_unasked_marker(case)) {
         chain.push(link);
-        (cause::LATE_END_OF_TRANSACTION, LATE_END.to_owned(), vec![own.reach()])
+        (causes::LATE_END_OF_TRANSACTION, LATE_END.to_owned(), vec![own.reach()])
     } else if own.damage == Damage::Exposed
         && (ending.is_some() || late.is_none())
         && own.was_open(case) == Some(true)
@@ -282,7 +285,7 @@ pub(super) fn prove<'c>(ctx: &'c Context<'c>, case: &CaseToExplain<'_>) -> Optio
         let why = format!(
             "{leader} gave read_committed consumers records of {key} while their transactions were open."
         );
-        (cause::OPEN_TRANSACTION_SERVED, why, own.reach_while_open())
+        (causes::OPEN_TRANSACTION_SERVED, why, own.reach_while_open())
     } else if anomaly == names::TORN_TRANSACTION
         && is_aborted_in_log
         && own.is_hidden()?
@@ -292,7 +295,7 @@ pub(super) fn prove<'c>(ctx: &'c Context<'c>, case: &CaseToExplain<'_>) -> Optio
         let why = format!(
             "A transaction was committed on some partitions but aborted on {key}: consumers received only a part of it."
         );
-        (cause::MARKERS_DIFFER, why, vec![own.reach()])
+        (causes::MARKERS_DIFFER, why, vec![own.reach()])
     } else {
         return None;
     };
@@ -351,16 +354,16 @@ pub(super) fn possible_causes<'c>(
         && !(is_aborted && stayed)
         && (ending.is_none() || own.was_open(case) != Some(false) || is_aborted);
     let all = [
-        possible(cause::LATE_END_OF_TRANSACTION, is_late),
-        possible(cause::ABORTED_RECORDS_SERVED, is_aborted && stayed && is_aborted_in_log),
+        possible(causes::LATE_END_OF_TRANSACTION, is_late),
+        possible(causes::ABORTED_RECORDS_SERVED, is_aborted && stayed && is_aborted_in_log),
         // The markers of a producer that was not fenced end the transactions of its successor, just as late requests do.
-        possible(cause::OLD_PRODUCER_ACCEPTED, is_unfenced).map(PossibleCause::undermining),
-        possible(cause::MARKERS_DIFFER, is_hidden && is_aborted_in_log),
+        possible(causes::OLD_PRODUCER_ACCEPTED, is_unfenced).map(PossibleCause::undermining),
+        possible(causes::MARKERS_DIFFER, is_hidden && is_aborted_in_log),
         // Without the log, a missing marker looks like a consumer that was not told of an abort.
-        possible(cause::MARKER_MISSING, lacks_marker)
+        possible(causes::MARKER_MISSING, lacks_marker)
             .map(|one| one.undermining_if(ending.is_none() && is_aborted)),
         may_be_open.then(|| {
-            PossibleCause::new(cause::OPEN_TRANSACTION_SERVED).reaching(own.reach_while_open())
+            PossibleCause::new(causes::OPEN_TRANSACTION_SERVED).reaching(own.reach_while_open())
         }),
     ];
     Some(all.into_iter().flatten().collect())
@@ -374,7 +377,7 @@ pub(super) fn possibly_unfenced(
     let record = case.record?;
     let row = ctx.index.key(record.key).writer(record.slot).filter(|row| shares_id(ctx, *row))?;
     let reach = Reach::Transaction { damage: Damage::Misplaced, writer: row };
-    Some(PossibleCause::new(cause::OLD_PRODUCER_ACCEPTED).reaching([reach]).undermining())
+    Some(PossibleCause::new(causes::OLD_PRODUCER_ACCEPTED).reaching([reach]).undermining())
 }
 
 /// The write of a producer that was replaced is its own proof, unless a coordinator may not have known one of the two producers: it lost
@@ -391,7 +394,7 @@ pub(super) fn not_fenced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
         return None;
     }
     let (key, chain) = (case.partition.to_owned(), case.steps_with_record(ctx));
-    let proof = Proof::new(cause::OLD_PRODUCER_ACCEPTED, why.to_owned(), key, chain);
+    let proof = Proof::new(causes::OLD_PRODUCER_ACCEPTED, why.to_owned(), key, chain);
     Some(proof.reaching(Damage::ALL.map(|damage| Reach::Transaction { damage, writer: row })))
 }
 
@@ -399,7 +402,7 @@ pub(super) fn not_fenced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
 pub(super) fn possibly_not_fenced(case: &CaseToExplain<'_>) -> Option<PossibleCause> {
     let row = case.breach?;
     let reach = Damage::ALL.map(|damage| Reach::Transaction { damage, writer: row });
-    Some(PossibleCause::new(cause::OLD_PRODUCER_ACCEPTED).reaching(reach).undermining())
+    Some(PossibleCause::new(causes::OLD_PRODUCER_ACCEPTED).reaching(reach).undermining())
 }
 
 /// A transaction that stays open in a topic-partition is its own proof, unless a replica may have had its marker and lost it.
@@ -418,7 +421,7 @@ pub(super) fn missing(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pro
         "A transaction ended, but {key} never got its marker: there it stays open, and holds back read_committed consumers, until \
          another transaction of its producer ends."
     );
-    Some(Proof::new(cause::MARKER_MISSING, why, key.to_owned(), case.steps_with_record(ctx)))
+    Some(Proof::new(causes::MARKER_MISSING, why, key.to_owned(), case.steps_with_record(ctx)))
 }
 
 /// The consumer that read past the case's record.

@@ -13,7 +13,6 @@ mod chain;
 mod clients;
 mod compaction;
 mod copies;
-mod descriptor;
 mod diagram;
 mod exceptions;
 mod faults;

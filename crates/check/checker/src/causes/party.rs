@@ -1,10 +1,9 @@
 //! Who is at fault for a finding. Most proofs take the clients' word for what brokers sent, so they name nobody by themselves.
 
-use super::descriptor::{self, Blame};
 use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_REPLICA, UNREADABLE_LOG,
 };
-use crate::catalogue::{self, Clause, clients};
+use crate::catalogue::{self, Clause};
 use crate::facts::Context;
 use crate::facts::control::{Culprit, culprit};
 use crate::facts::recovery::stalls;
@@ -14,16 +13,18 @@ use crate::observations::Recorder;
 use crate::report::Judgement;
 use perjury_history::recovery::Task;
 use perjury_history::witness::Difference;
-use perjury_report::catalogue::published::{LIBRDKAFKA, Published};
+use perjury_report::catalogue::causes::{self, Blame, Cause};
+use perjury_report::catalogue::published::LIBRDKAFKA;
 use perjury_report::party::{AtFault, Party};
 use std::collections::BTreeSet;
 
-fn blame(cause: &str) -> Option<Blame> {
-    descriptor::all().find(|one| one.name == cause).map(|one| one.blame)
+/// The cause that a finding names.
+pub(super) fn cause_of(finding: &Finding) -> Option<&'static Cause> {
+    causes::named(finding.cause.as_deref()?)
 }
 
-pub(super) fn is_of_client(cause: &str) -> bool {
-    matches!(blame(cause), Some(Blame::Client(_)))
+pub(super) fn is_of_client(cause: &Cause) -> bool {
+    matches!(cause.blame(), Some(Blame::Client(_)))
 }
 
 /// The anomalies that rest on what clients reported of their rebalances. The proxy does not compare that with their traffic.
@@ -77,10 +78,8 @@ fn blame_by_control(ctx: &Context<'_>, anomaly: &str) -> Option<Blame> {
 /// Whether the evidence against the client leaves open that the driver made the mistake. A driver chooses neither sequence numbers nor
 /// the frames of a panic, and the causes that were traced to a library's source are not the driver's.
 fn may_be_driver(ctx: &Context<'_>, finding: &Finding) -> bool {
-    match finding.cause.as_deref() {
-        Some(cause) => {
-            clients::cause(cause).is_some_and(|one| one.difference != Difference::SequenceReused)
-        }
+    match cause_of(finding) {
+        Some(cause) => cause.difference().is_some_and(|one| one != Difference::SequenceReused),
         None if finding.anomaly == names::CLIENT_CRASH => {
             ctx.around.witnessed.crashes.iter().any(|crash| crash.may_be_uncaught)
         }
@@ -90,7 +89,7 @@ fn may_be_driver(ctx: &Context<'_>, finding: &Finding) -> bool {
 
 /// Whom a finding points to; `None` if its cause is not known, and its cases rest on more than the proxy compares.
 fn blame_of(ctx: &Context<'_>, finding: &Finding) -> Option<Blame> {
-    let Some(cause) = finding.cause.as_deref() else {
+    let Some(cause) = cause_of(finding) else {
         let anomaly = finding.anomaly.as_str();
         let clause = catalogue::entry(anomaly).map(|entry| entry.clause);
         // A client that does nothing contradicts no response.
@@ -112,8 +111,8 @@ fn blame_of(ctx: &Context<'_>, finding: &Finding) -> Option<Blame> {
         };
     };
     // A flaw of the protocol explains nothing where the system spoke a protocol without that flaw.
-    let is_new = Published::of(cause).is_some_and(|bug| !bug.affects(ctx.system()));
-    Some(match blame(cause)? {
+    let is_new = cause.published().is_some_and(|bug| !bug.affects(ctx.system()));
+    Some(match cause.blame()? {
         Blame::Logs(Party::Protocol) if is_new => Blame::Logs(Party::Broker),
         Blame::Wire(Party::Protocol) if is_new => Blame::Wire(Party::Broker),
         other => other,
@@ -144,7 +143,7 @@ pub(super) fn at_fault(
             is_near(&one.key)
                 && matches!(one.difference, Difference::Withheld | Difference::Skipped)
         });
-    let is_withheld = finding.cause.as_deref() == Some(names::cause::NEW_RECORDS_WITHHELD);
+    let is_withheld = cause_of(finding) == Some(causes::NEW_RECORDS_WITHHELD);
     let blame = blame_of(ctx, finding);
     let named = |party, evidence: &str| (Some(party), evidence.to_owned());
     let (party, evidence) = match blame {
@@ -170,7 +169,7 @@ pub(super) fn at_fault(
     let is_cited = |row: usize| finding.chain.iter().any(|link| link.op == Some(row as u64));
     let cited =
         seen.mismatches.iter().find(|(row, _)| is_cited(*row)).map(|(_, one)| one.library.clone());
-    let is_of_librdkafka = finding.cause.as_deref() == Some(names::cause::PRODUCER_EPOCH_RAISED)
+    let is_of_librdkafka = cause_of(finding) == Some(causes::PRODUCER_EPOCH_RAISED)
         || (anomaly == names::CLIENT_CRASH && seen.crashes.iter().all(|one| one.is_librdkafka));
     let library = match is_of_librdkafka && is_driven {
         true => LIBRDKAFKA.to_owned(),

@@ -1,15 +1,15 @@
 //! What a prover returns.
 
 use super::chain;
-use crate::catalogue::brief::Cause;
 use crate::facts::reach::Reach;
 use crate::finding::Link;
+use perjury_report::catalogue::causes::Cause;
 
 /// The result of a proof.
 #[derive(Debug, Clone)]
 pub(super) struct Proof {
     /// The mechanism's name.
-    pub(super) cause: Cause,
+    pub(super) cause: &'static Cause,
     /// The mechanism in this case, as a sentence.
     pub(super) why: String,
     /// The topic-partition.
@@ -22,7 +22,7 @@ pub(super) struct Proof {
 }
 
 impl Proof {
-    pub(super) fn new(cause: Cause, why: String, key: String, chain: Vec<Link>) -> Self {
+    pub(super) fn new(cause: &'static Cause, why: String, key: String, chain: Vec<Link>) -> Self {
         Proof { cause, why, key, chain: chain::ordered(chain), listed: None, reach: Vec::new() }
     }
 
@@ -35,7 +35,7 @@ impl Proof {
 /// A case has its own link to an event of this cause, but does not rule out other causes. It counts only if another case proves the
 /// cause, and only if no proof reaches the case.
 pub(super) struct PossibleCause {
-    pub(super) cause: Cause,
+    pub(super) cause: &'static Cause,
     pub(super) reach: Vec<Reach>,
     /// Whether this cause produces the very evidence by which the case proves another one. Then that proof holds only as long as
     /// nothing proves this cause.
@@ -43,7 +43,7 @@ pub(super) struct PossibleCause {
 }
 
 impl PossibleCause {
-    pub(super) fn new(cause: Cause) -> Self {
+    pub(super) fn new(cause: &'static Cause) -> Self {
         PossibleCause { cause, reach: Vec::new(), undermines_proof: false }
     }
 

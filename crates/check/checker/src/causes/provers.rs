@@ -1,4 +1,4 @@
-//! Applies the provers that a rule names to one of its cases.
+//! Shows a case to the provers of the causes that accept it.
 
 use super::case::CaseToExplain;
 use super::proof::{PossibleCause, Proof};
@@ -9,22 +9,22 @@ use super::{
 use crate::facts::Context;
 use crate::rules::description::Description;
 use crate::rules::observe::Observations;
-use crate::rules::{Prover, Rule};
+use perjury_report::catalogue::causes::{self, Cause, Prover};
 
 /// The provers that apply to an anomaly in this history.
 pub(super) fn of(
     ctx: &Context<'_>,
-    rule: &Rule,
+    anomaly: &str,
     is_violation: bool,
 ) -> impl Iterator<Item = Prover> {
     // What clients saw says what broke. The brokers' logs can say why, and for some causes so can the batches and markers of a partition.
     let has_batches = !ctx.model.stored.is_empty();
     let (has_logs, has_discards) =
         (ctx.model.logs.has_replica_logs(), ctx.model.logs.has_discards());
-    rule.provers.iter().copied().filter(move |prover| {
+    causes::provers(anomaly).into_iter().filter(move |prover| {
         match prover {
             Prover::DiscardedTopic => has_discards,
-            Prover::LoggedError | Prover::Response => is_violation,
+            Prover::Response => is_violation,
             Prover::Markers | Prover::Retry if has_batches && !has_logs => is_violation,
             // Where the configuration promises less, clients may have done it.
             Prover::MissedMarker
@@ -65,13 +65,18 @@ pub(super) fn prove(
     seen: &Observations,
     case: &CaseToExplain<'_>,
 ) -> Option<Proof> {
-    match of(ctx, case.rule, case.is_violation).find_map(|prover| prove_by(ctx, seen, prover, case))
-    {
+    let by =
+        |prover| prove_by(ctx, seen, prover, case).filter(|one| accepts(one.cause, prover, case));
+    match of(ctx, case.anomaly(), case.is_violation).find_map(by) {
         Some(proof) if party::is_of_client(proof.cause) => Some(proof),
         Some(_) if !case.is_violation && wire::prove(ctx, case).is_some() => None,
         other if !case.is_violation => other,
         other => wire::prove(ctx, case).or(other).or_else(|| wire::misled(ctx, case)),
     }
+}
+
+fn accepts(cause: &Cause, prover: Prover, case: &CaseToExplain<'_>) -> bool {
+    cause.provers(case.anomaly()).any(|own| own == prover)
 }
 
 fn prove_by(
@@ -110,11 +115,7 @@ fn prove_by(
         Prover::Rebalance => groups::replaced(ctx, case),
         Prover::Response => responses::prove(ctx, case),
         // No single case proves these.
-        Prover::CoordinatorLog
-        | Prover::Fetch
-        | Prover::LoggedError
-        | Prover::Restart
-        | Prover::Rollback => None,
+        Prover::CoordinatorLog | Prover::Fetch | Prover::Restart | Prover::Rollback => None,
     }
 }
 
@@ -123,8 +124,21 @@ pub(super) fn possible_causes(
     seen: &Observations,
     case: &CaseToExplain<'_>,
 ) -> Vec<PossibleCause> {
+    let by = |prover| {
+        let all = possible_by(ctx, seen, prover, case).into_iter().flatten();
+        all.filter(move |one| accepts(one.cause, prover, case))
+    };
+    of(ctx, case.anomaly(), case.is_violation).flat_map(by).collect()
+}
+
+fn possible_by(
+    ctx: &Context<'_>,
+    seen: &Observations,
+    prover: Prover,
+    case: &CaseToExplain<'_>,
+) -> Option<Vec<PossibleCause>> {
     let listed = |one: Option<PossibleCause>| one.map(|one| vec![one]);
-    let all = of(ctx, case.rule, case.is_violation).filter_map(|prover| match prover {
+    match prover {
         Prover::Markers => markers::possible_causes(ctx, case),
         Prover::OffsetsKept => listed(transactions::possible_late_commit(ctx, case)),
         Prover::Batch => listed(writes::possible_cause(ctx, case)),
@@ -148,6 +162,5 @@ pub(super) fn possible_causes(
         Prover::Starvation => listed(answers::possibly_withheld(ctx, case)),
         Prover::Fetch => reads::possible_causes(ctx, case),
         _ => None,
-    });
-    all.flatten().collect()
+    }
 }

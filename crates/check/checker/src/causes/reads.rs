@@ -15,10 +15,10 @@ use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::facts::walk::Gap;
 use crate::finding::Step;
-use crate::names::cause;
 use crate::observations::period;
 use perjury_history::{F, KeyId, Process};
 use perjury_model::{Answer, Period};
+use perjury_report::catalogue::causes::{self, Cause};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long brokers hold a fetch back for which there is nothing new: `fetch.max.wait.ms` is 500 by default.
@@ -83,11 +83,11 @@ pub(super) fn prove(ctx: &Context<'_>) -> Option<Proof> {
             old.filter(|_| scatter == Scatter::No).or_else(|| passed_over(ctx, was_served))?;
         let why = "Brokers answered fetches from a later offset than was asked for: consumers missed records that were in the log \
                    before they began to fetch.";
-        return Some(proof(ctx, &case, cause::FETCH_BEGINS_TOO_LATE, why));
+        return Some(proof(ctx, &case, causes::FETCH_BEGINS_TOO_LATE, why));
     }
     let case = passed_over(ctx, is_new).filter(|_| scatter == Scatter::Yes)?;
     let why = "Consumers that had caught up and were waiting received only the newest records, not those from their position on.";
-    Some(proof(ctx, &case, cause::WAITING_FETCH_SKIPS, why))
+    Some(proof(ctx, &case, causes::WAITING_FETCH_SKIPS, why))
 }
 
 /// Whether some poll went past a record that another poll returned. Such fetches can hide any record.
@@ -151,13 +151,13 @@ pub(super) fn possible_causes(
         table.offset_at(places.end - 1),
     )];
     Some(
-        [cause::FETCH_BEGINS_TOO_LATE, cause::WAITING_FETCH_SKIPS]
+        [causes::FETCH_BEGINS_TOO_LATE, causes::WAITING_FETCH_SKIPS]
             .map(|cause| PossibleCause::new(cause).reaching(reach.clone()))
             .into(),
     )
 }
 
-fn proof(ctx: &Context<'_>, case: &Skip, cause: &'static str, why: &str) -> Proof {
+fn proof(ctx: &Context<'_>, case: &Skip, cause: &'static Cause, why: &str) -> Proof {
     let Skip { offset, sent, poll, node, .. } = *case;
     let key = ctx.key(case.key);
     let done = format!("wrote offset {offset} of {key}, which was acknowledged");

@@ -2,23 +2,22 @@
 
 use super::case::CaseToExplain;
 use super::proof::Proof;
-use crate::catalogue::brief::Cause;
 use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
-use crate::names::cause;
 use crate::observations::RecordedResponse;
 use crate::words;
 use perjury_history::responses::Defect;
+use perjury_report::catalogue::causes::{self, Cause};
 
-fn cause_of(defect: Defect) -> Option<Cause> {
+fn cause_of(defect: Defect) -> Option<&'static Cause> {
     Some(match defect {
-        Defect::Undecodable => cause::RESPONSE_UNDECODABLE,
-        Defect::WrongAnswer => cause::RESPONSE_MISMATCHES_REQUEST,
-        Defect::MissingOffset => cause::SUCCESS_WITHOUT_OFFSET,
-        Defect::DisorderedBatches => cause::FETCHED_BATCHES_DISORDERED,
-        Defect::DamagedBatch => cause::FETCHED_BATCH_DAMAGED,
-        Defect::OverlappingOffsets => cause::OFFSETS_ACKNOWLEDGED_TWICE,
+        Defect::Undecodable => causes::RESPONSE_UNDECODABLE,
+        Defect::WrongAnswer => causes::RESPONSE_MISMATCHES_REQUEST,
+        Defect::MissingOffset => causes::SUCCESS_WITHOUT_OFFSET,
+        Defect::DisorderedBatches => causes::FETCHED_BATCHES_DISORDERED,
+        Defect::DamagedBatch => causes::FETCHED_BATCH_DAMAGED,
+        Defect::OverlappingOffsets => causes::OFFSETS_ACKNOWLEDGED_TWICE,
         _ => return None,
     })
 }

@@ -8,10 +8,12 @@ use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach, Reached, Reaches, Subject};
 use crate::judgement::judged::Judged;
 use crate::ledger::Spans;
+use crate::names;
 use crate::rules::about::About;
 use crate::rules::description::Description;
 use crate::rules::observe::Observations;
 use perjury_history::KeyId;
+use perjury_report::catalogue::Clause;
 use perjury_report::harm::signature_with_error;
 use std::collections::BTreeMap;
 
@@ -55,8 +57,9 @@ pub(super) fn evidence<'j>(
 ) -> BTreeMap<String, Evidence<'j>> {
     let mut search = Search { ctx, all: BTreeMap::new(), proved: Vec::new() };
     for one in sought.iter().copied().filter(|one| is_about_records(one)) {
-        if provers::of(ctx, &one.rule, one.is_violated()).next().is_some()
+        if provers::of(ctx, one.name(), one.is_violated()).next().is_some()
             || wire::applies(ctx, one)
+            || may_have_logged_error(one)
         {
             search.prove(one);
         }
@@ -66,13 +69,20 @@ pub(super) fn evidence<'j>(
     }
     let mut all = search.all;
     for (cause, key, reach) in wire::reaches(ctx) {
-        all.entry(cause.to_owned()).or_default().proved.push((Some(key), reach));
+        all.entry(cause.name.to_owned()).or_default().proved.push((Some(key), reach));
     }
     for reaches in all.values_mut().flat_map(|one| [&mut one.proved, &mut one.possible]) {
         reaches.order_by(Ord::cmp);
         reaches.dedup();
     }
     all
+}
+
+/// Whether the error that a broker logged may tell its cases apart, although that proves no cause.
+fn may_have_logged_error(judged: &Judged<'_>) -> bool {
+    let entry = judged.rule.entry;
+    judged.is_violated()
+        && (entry.clause == Clause::Progress || names::is_of_broker_process(entry.name))
 }
 
 struct Search<'c> {
@@ -145,14 +155,15 @@ impl<'c> Search<'c> {
         for PossibleCause { cause, reach, undermines_proof } in
             provers::possible_causes(self.ctx, seen, &case)
         {
-            let Evidence { proved, possible, .. } = self.all.entry(cause.to_owned()).or_default();
+            let Evidence { proved, possible, .. } =
+                self.all.entry(cause.name.to_owned()).or_default();
             if undermines_proof { proved } else { possible }.extend(with_own(reach));
         }
         if let Some(proof) = provers::prove(self.ctx, seen, &case) {
             let (possible, proved): (Vec<_>, Vec<_>) = with_own(proof.reach)
                 .partition(|(_, reach)| matches!(reach, Reach::Rewritten { .. }));
             self.proved.extend(&proved);
-            let evidence = self.all.entry(proof.cause.to_owned()).or_default();
+            let evidence = self.all.entry(proof.cause.name.to_owned()).or_default();
             evidence.proved.extend(proved);
             evidence.possible.extend(possible);
             evidence.witnessed_by(witness);

@@ -1,12 +1,10 @@
 //! Sorts every case, and every damaged record of the ledger, into the first finding that proves its cause, or else into the first that may have it.
 
 use super::case::is_about_records;
-use super::descriptor::{self, Descriptor};
 use super::membership;
 use super::proof::Proof;
-use super::reads;
 use super::search::{self, Witness};
-use crate::catalogue::brief::Cause;
+use super::{reads, wire};
 use crate::cold::Order;
 use crate::facts::Context;
 use crate::facts::fates::Damaged;
@@ -14,9 +12,10 @@ use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reached, Reaches, Subject};
 use crate::judgement::judged::{Judged, Listed, Selection};
 use crate::ledger::Fates;
-use crate::names::{self, cause};
+use crate::names;
 use crate::observations::Op;
 use crate::phrases::OF_LOSS;
+use perjury_report::catalogue::causes::{self, Cause, Source};
 
 use crate::rules::Unit;
 use perjury_history::{KeyId, Kind};
@@ -37,9 +36,9 @@ pub(super) struct Part<'j> {
 #[derive(Default)]
 pub(super) struct Group<'j> {
     pub(super) signature: String,
-    pub(super) cause: Option<Cause>,
+    pub(super) cause: Option<&'static Cause>,
     /// The anomalies that its cause prefers for the title.
-    pub(super) leading: &'static [&'static str],
+    pub(super) leading: Vec<&'static str>,
     /// Its cases of each anomaly.
     pub(super) parts: Vec<Part<'j>>,
     pub(super) harm: Harm,
@@ -207,13 +206,15 @@ fn periods(ticks: &BTreeSet<i64>) -> Vec<[i64; 2]> {
 /// What a cluster may do explains no violation.
 fn candidates<'j>(ctx: &'j Context<'j>, sought: &[&'j Judged<'j>]) -> Vec<(Group<'j>, Reached)> {
     let mut evidence = search::evidence(ctx, sought);
-    let of_fetches =
-        evidence.contains_key(cause::FETCH_BEGINS_TOO_LATE).then(|| reads::prove(ctx)).flatten();
+    let of_fetches = evidence
+        .contains_key(causes::FETCH_BEGINS_TOO_LATE.name)
+        .then(|| reads::prove(ctx))
+        .flatten();
     let with_errors = Vec::from_iter(
         evidence.keys().filter(|one| signature_without_error(one).is_some()).cloned(),
     );
-    let mut take = |signature: &str, own: Option<&Descriptor>| {
-        let (cause, leading) = (own.map(|own| own.name), own.map_or(&[][..], |own| own.leading));
+    let mut take = |signature: &str, cause: Option<&'static Cause>| {
+        let leading = cause.map(leading).unwrap_or_default();
         let search::Evidence { mut proved, mut possible, witness } =
             evidence.remove(signature).unwrap_or_default();
         // The cause of legal cases must not take a violation from an unexplained finding.
@@ -231,7 +232,7 @@ fn candidates<'j>(ctx: &'j Context<'j>, sought: &[&'j Judged<'j>]) -> Vec<(Group
         };
         (group, Reached { proved, possible })
     };
-    let mut all = Vec::from_iter(descriptor::all().map(|one| take(one.name, Some(&one))));
+    let mut all = Vec::from_iter(causes::ALL.map(|cause| take(cause.name, Some(cause))));
     all.retain(|(group, _)| group.witness.is_some() || group.proof.is_some());
     all.extend(with_errors.iter().map(|signature| take(signature, None)));
     all.extend(sought.iter().filter(|one| one.is_violated()).map(|one| take(one.name(), None)));
@@ -240,11 +241,20 @@ fn candidates<'j>(ctx: &'j Context<'j>, sought: &[&'j Judged<'j>]) -> Vec<(Group
         // Only what nothing else explains can be the fetches' own fault.
         let is_of_fetches = group.proof.is_some();
         // The client's log says why it sent a batch again, and the wire only that it did.
-        let is_detail = group.cause == Some(cause::PRODUCER_EPOCH_RAISED)
+        let is_detail = group.cause == Some(causes::PRODUCER_EPOCH_RAISED)
             && !ctx.around.witnessed.mismatches.is_empty();
         (is_legal, group.cause.is_none(), is_of_fetches, !is_detail)
     });
     all
+}
+
+/// The anomalies that may give the finding of a cause its title.
+fn leading(cause: &Cause) -> Vec<&'static str> {
+    match cause.source {
+        Source::Cluster { leading, .. } => leading.iter().map(|entry| entry.name).collect(),
+        Source::Library { difference, .. } => wire::leading(difference).to_vec(),
+        Source::Application => Vec::new(),
+    }
 }
 
 /// If causes took all cases of an anomaly, its unexplained finding keeps none of other anomalies.

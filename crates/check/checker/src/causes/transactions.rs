@@ -7,10 +7,10 @@ use super::rollbacks;
 use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
-use crate::names::cause;
 use crate::observations::{Committed, Init, Op, asked_offsets};
 use perjury_history::Kind;
 use perjury_model::transactions::{LateRequest, OpenUntil, Transaction};
+use perjury_report::catalogue::causes;
 
 pub(super) const LATE_END: &str = "An EndTxn request arrived late, after its own transaction had ended. The coordinator applied it \
                         to the producer's next transaction.";
@@ -34,7 +34,7 @@ pub(super) fn possible_late_commit(
     let own = ctx.transactions().ended_in(aborted_commit(ctx, case)?)?;
     // A late commit makes the offsets of the transaction count, just as a coordinator does that ignores aborts.
     (own.was_refused || late_request(ctx, own, true).is_some())
-        .then(|| PossibleCause::new(cause::LATE_END_OF_TRANSACTION).undermining())
+        .then(|| PossibleCause::new(causes::LATE_END_OF_TRANSACTION).undermining())
 }
 
 /// The failed operation among those of the case that asked to commit its offset.
@@ -92,7 +92,7 @@ pub(super) fn late_offsets(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Optio
         "The coordinator of group {group} accepted a {API} that arrived after its transaction had ended. No marker follows it, so \
          read_committed consumers of the group cannot start."
     );
-    Some(Proof::new(cause::LATE_OFFSET_COMMIT, why, key, chain))
+    Some(Proof::new(causes::LATE_OFFSET_COMMIT, why, key, chain))
 }
 
 /// Proves that a transaction hangs on records that arrived after its abort: it begins beyond all that had been acknowledged by then.
@@ -129,7 +129,7 @@ pub(super) fn late_write(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
         "The leader of {name} accepted a {API} request that arrived after its transaction had been aborted. No marker follows it, so \
          read_committed consumers cannot read past it."
     );
-    Some(Proof::new(cause::LATE_WRITE_ACCEPTED, why, name.to_owned(), chain))
+    Some(Proof::new(causes::LATE_WRITE_ACCEPTED, why, name.to_owned(), chain))
 }
 
 /// Proves that the delayed offsets of an earlier transaction joined the case's first one, and replaced its own.
@@ -154,7 +154,7 @@ pub(super) fn offsets_overwritten(ctx: &Context<'_>, case: &CaseToExplain<'_>) -
         "A late {API} request joined its producer's next transaction, and replaced offset {own} of {key} with {older}: the next \
          consumer processed the records in between again."
     );
-    Some(Proof::new(cause::LATE_OFFSETS_OVERWROTE, why, key, chain).reaching([Reach::offsets(
+    Some(Proof::new(causes::LATE_OFFSETS_OVERWROTE, why, key, chain).reaching([Reach::offsets(
         Damage::Other,
         older,
         older,
@@ -197,7 +197,7 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Optio
     let late = ctx.transactions().ended_in(aborted).and_then(|own| late_request(ctx, own, true));
     if let Some(LateRequest::Delivered(row)) = late {
         chain.push(delivery(ctx, row, "EndTxn"));
-        return Some(Proof::new(cause::LATE_END_OF_TRANSACTION, LATE_END.to_owned(), key, chain));
+        return Some(Proof::new(causes::LATE_END_OF_TRANSACTION, LATE_END.to_owned(), key, chain));
     }
     // A log that was rolled back may have lost the abort marker.
     if rollbacks::during(ctx, case).is_some() {
@@ -207,5 +207,5 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Optio
         "The coordinator kept offset {to} of {key} as committed although its transaction was aborted: the next consumer resumed after \
          records that nobody had processed."
     );
-    Some(Proof::new(cause::ABORTED_POSITION_KEPT, why, key, chain))
+    Some(Proof::new(causes::ABORTED_POSITION_KEPT, why, key, chain))
 }

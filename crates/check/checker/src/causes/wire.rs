@@ -2,10 +2,8 @@
 //! differ.
 
 use super::case::CaseToExplain;
-use super::descriptor::{Blame, Descriptor};
 use super::proof::Proof;
-use crate::catalogue::brief::Cause;
-use crate::catalogue::clients::{CAUSES, THE_CLIENT};
+use crate::catalogue::clients::THE_CLIENT;
 use crate::catalogue::recovery::{STUCK_CONSUMER, STUCK_GROUP};
 use crate::facts::Context;
 use crate::facts::reach::{Damage, Reach, Subject};
@@ -15,6 +13,7 @@ use crate::names;
 use crate::observations::Op;
 use perjury_history::witness::{Difference, Mismatch};
 use perjury_history::{KeyId, Scalar};
+use perjury_report::catalogue::causes::{self, Cause, Source};
 
 /// What a difference can lead to.
 struct Effects {
@@ -65,15 +64,17 @@ fn effects(difference: Difference) -> Effects {
     }
 }
 
-pub(super) fn descriptors() -> impl Iterator<Item = Descriptor> {
-    CAUSES.iter().map(|one| Descriptor {
-        name: one.name,
-        blame: Blame::Client(one.evidence),
-        leading: match one.difference {
-            Difference::Skipped => &[names::POLL_SKIP, names::INT_POLL_SKIP],
-            other => effects(other).anomalies,
-        },
-    })
+/// The anomalies that tell most of a difference.
+pub(super) fn leading(difference: Difference) -> &'static [&'static str] {
+    match difference {
+        Difference::Skipped => &[names::POLL_SKIP, names::INT_POLL_SKIP],
+        other => effects(other).anomalies,
+    }
+}
+
+/// The rank of the cause that a mismatch proves.
+fn rank(mismatch: &Mismatch) -> Option<usize> {
+    causes::ALL.iter().position(|cause| cause.difference() == Some(mismatch.difference))
 }
 
 pub(super) fn applies(ctx: &Context<'_>, judged: &Judged<'_>) -> bool {
@@ -126,13 +127,12 @@ fn explains(ctx: &Context<'_>, mismatch: &Mismatch, case: &CaseToExplain<'_>) ->
 pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof> {
     let fitting =
         ctx.around.witnessed.mismatches.iter().filter(|(_, one)| explains(ctx, one, case));
-    let ranked = fitting.filter_map(|(row, one)| {
-        Some((CAUSES.iter().position(|cause| cause.difference == one.difference)?, row, one))
-    });
+    let ranked = fitting.filter_map(|(row, one)| Some((rank(one)?, row, one)));
     // A mismatch that names the record itself quotes the frames of this case, and not those of a neighbour.
     let names_record = |one: &Mismatch| matches!(case.value, Some(Scalar::Int(value)) if one.values.contains(value));
     let (at, row, mismatch) = ranked.min_by_key(|(at, _, one)| (*at, !names_record(one)))?;
-    let cause = &CAUSES[at];
+    let cause = causes::ALL[at];
+    let Source::Library { evidence, .. } = cause.source else { return None };
     let why = format!(
         "On partition {}, {}.",
         mismatch.key,
@@ -150,11 +150,11 @@ pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof
         node: None,
         process: None,
         label: "the proxy contradicts the client".to_owned(),
-        text: format!("The proxy saw that {}.", cause.evidence),
+        text: format!("The proxy saw that {evidence}."),
         op: Some(*row as u64),
         line: Some(mismatch.frames.clone()).filter(|frames| !frames.is_empty()),
     });
-    Some(Proof::new(cause.name, why, mismatch.key.clone(), chain))
+    Some(Proof::new(cause, why, mismatch.key.clone(), chain))
 }
 
 /// The proof against the broker, if the case is about a client's mistake after an invalid response.
@@ -165,16 +165,16 @@ pub(super) fn misled(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proo
 }
 
 /// The records that all mismatches name. Once a case has proved a cause, it explains the others about these.
-pub(super) fn reaches(ctx: &Context<'_>) -> Vec<(Cause, KeyId, Reach)> {
+pub(super) fn reaches(ctx: &Context<'_>) -> Vec<(&'static Cause, KeyId, Reach)> {
     let mut all = Vec::new();
     for (_, mismatch) in &ctx.around.witnessed.mismatches {
-        let cause = CAUSES.iter().find(|cause| cause.difference == mismatch.difference);
+        let cause = rank(mismatch).map(|at| causes::ALL[at]);
         let Some((cause, key)) = cause.zip(ctx.key_named(&mismatch.key)) else { continue };
         let table = ctx.index.key(key);
         // A transaction of which one record was read counts as committed, so its others look lost.
         let spreads = matches!(mismatch.difference, Difference::Aborted | Difference::Transaction);
         for &damage in effects(mismatch.difference).damage {
-            let mut add = |reach| all.push((cause.name, key, reach));
+            let mut add = |reach| all.push((cause, key, reach));
             mismatch
                 .offsets
                 .iter()

@@ -13,11 +13,11 @@ use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::reach::{Damage, Reach};
 use crate::finding::{Link, Step};
-use crate::names::cause;
 use crate::rules::description::Record;
 use perjury_history::KeyId;
 use perjury_model::Answer;
 use perjury_model::log::LeaderEpoch;
+use perjury_report::catalogue::causes::{self, Cause};
 
 /// What one operation sent to one topic-partition.
 struct Sent<'c, 'h> {
@@ -60,7 +60,7 @@ impl<'c, 'h> Sent<'c, 'h> {
         operation(self.ctx, Step::Acknowledged, self.row, Some(node), label, text)
     }
 
-    fn proof(&self, cause: &'static str, why: String, chain: Vec<Link>) -> Proof {
+    fn proof(&self, cause: &'static Cause, why: String, chain: Vec<Link>) -> Proof {
         Proof::new(cause, why, self.name.clone(), chain)
     }
 }
@@ -107,7 +107,7 @@ pub(super) fn possible_cause(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Opt
     let Record { key, slot } = case.record.filter(|_| !case.is_still_stored(ctx))?;
     let Some(offset) = case.offset else {
         return Some(
-            PossibleCause::new(cause::MISSING_BATCH_ACCEPTED).reaching(torn(ctx, case.send?)),
+            PossibleCause::new(causes::MISSING_BATCH_ACCEPTED).reaching(torn(ctx, case.send?)),
         );
     };
     let table = ctx.index.key(key);
@@ -117,7 +117,7 @@ pub(super) fn possible_cause(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Opt
         .into_iter()
         .any(|before| table.writer(before) == table.writer(slot) && table.was_polled(before))
         .then(|| {
-            PossibleCause::new(cause::BATCH_WRITTEN_IN_PART)
+            PossibleCause::new(causes::BATCH_WRITTEN_IN_PART)
                 .reaching(case.same_record(ctx, Damage::Missing))
         })
 }
@@ -141,7 +141,7 @@ fn out_of_batch(sent: &Sent<'_, '_>, slot: Slot, offset: i64) -> Option<Proof> {
     let done = format!("received offset {} of {name}, but never offset {offset}", offset - 1);
     let read = did(ctx, Step::Read, poll, Some(node), done);
     let chain = vec![sent.link(node, slot, Some(offset)), read];
-    Some(sent.proof(cause::BATCH_WRITTEN_IN_PART, why, chain))
+    Some(sent.proof(causes::BATCH_WRITTEN_IN_PART, why, chain))
 }
 
 /// The record was acknowledged without an offset, and what was sent after it is in the log.
@@ -158,7 +158,7 @@ fn whole_batch(sent: &Sent<'_, '_>, slot: Slot, behind: &[(Slot, Option<i64>)]) 
         sent.name,
     );
     let chain = vec![sent.link(node, slot, None), sent.link(node, next, Some(offset))];
-    Some(sent.proof(cause::MISSING_BATCH_ACCEPTED, why, chain))
+    Some(sent.proof(causes::MISSING_BATCH_ACCEPTED, why, chain))
 }
 
 /// Proves that the leader changed the order of an operation's records, or that of two operations which were in flight together.
@@ -197,7 +197,7 @@ pub(super) fn reordered(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<P
     );
     let chain =
         vec![sent.link(node, first.0, Some(first.1)), next.link(node, second.0, Some(second.1))];
-    Some(sent.proof(cause::BATCHES_REORDERED, why, chain).reaching(
+    Some(sent.proof(causes::BATCHES_REORDERED, why, chain).reaching(
         [first.1, second.1].map(|offset| Reach::offsets(Damage::Misplaced, offset, offset)),
     ))
 }
@@ -216,7 +216,7 @@ pub(super) fn changed(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pro
     let done = format!("received other bytes at offset {offset}, under a valid checksum");
     let read = did(ctx, Step::Read, poll, None, done);
     Some(
-        Proof::new(cause::RECORD_CHANGED_BY_LEADER, why, name, vec![acknowledged, read])
+        Proof::new(causes::RECORD_CHANGED_BY_LEADER, why, name, vec![acknowledged, read])
             .reaching([Reach::offsets(Damage::Exposed, offset, offset)]),
     )
 }

@@ -1,6 +1,7 @@
 //! The headline: how much, where, why, and against which promise.
 
 use super::answer::Allowances;
+use crate::catalogue::causes::{self, Cause};
 use crate::catalogue::{Entry, Rules, clients};
 use crate::ledger::Fates;
 use crate::names;
@@ -79,11 +80,9 @@ impl SummaryWriter<'_> {
                 None => qualified(&what, &place(report, entry, anomaly)),
             },
         };
-        let what = match finding
-            .at_fault
-            .as_ref()
-            .filter(|_| finding.cause.as_deref().and_then(clients::cause).is_some())
-        {
+        let what = match finding.at_fault.as_ref().filter(|_| {
+            finding.cause.as_deref().and_then(causes::named).and_then(Cause::difference).is_some()
+        }) {
             Some(at_fault) => what.replacen(clients::THE_CLIENT, &at_fault.library, 1),
             None => what,
         };

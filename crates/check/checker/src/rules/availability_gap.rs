@@ -26,7 +26,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

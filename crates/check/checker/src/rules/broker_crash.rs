@@ -5,8 +5,7 @@
 //! From the exits of the processes that Perjury started (see `perjury_model::brokers`). In a watch, restarts are the operator's own.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover, Rule,
-    Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::brokers;
 use crate::facts::Context;
@@ -25,7 +24,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::LoggedError],
     is_exercised: |has| has.history.has_broker_processes(),
     definite: None,
 };

@@ -22,7 +22,6 @@ pub(crate) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

@@ -20,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |has| has.history.driven_library().is_some(),
     definite: None,
 };

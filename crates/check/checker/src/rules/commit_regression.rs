@@ -12,8 +12,8 @@
 //! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since,
+    Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -40,7 +40,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
-    provers: &[Prover::OffsetsOverwritten, Prover::CommitBehind, Prover::CoordinatorLog],
     is_exercised: |has| !has.observed.committed.is_empty(),
     definite: None,
 };

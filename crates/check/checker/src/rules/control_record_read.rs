@@ -21,7 +21,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |has| has.has_batch(|batch| batch.control),
     definite: None,
 };

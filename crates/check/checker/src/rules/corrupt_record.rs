@@ -10,7 +10,7 @@
 use super::description::SENT_TO;
 use super::{
     Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -29,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Corruption],
     is_exercised: |_| true,
     definite: Some(&[Definite::OwnValue]),
 };

@@ -50,7 +50,6 @@ pub(super) fn rule(entry: &'static Entry) -> Rule {
         applies_to: |_| true,
         confirmation: Confirmation::None,
         damage: Damage::Other,
-        provers: &[],
         is_exercised: |_| true,
         definite: None,
     }

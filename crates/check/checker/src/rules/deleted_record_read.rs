@@ -13,8 +13,7 @@
 //! shows all leaders and faults, and none of them can have deposed one.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::durability;
 use crate::cold::Gather;
@@ -37,7 +36,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Deletion],
     is_exercised: |has| !has.observed.deletions.is_empty(),
     definite: None,
 };

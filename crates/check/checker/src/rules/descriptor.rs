@@ -28,47 +28,10 @@ pub(crate) struct Rule {
     pub(crate) applies_to: fn(&Recording<'_>) -> bool,
     pub(crate) confirmation: Confirmation,
     pub(crate) damage: Damage,
-    /// What may prove the cause of a case, in the order in which they are asked.
-    pub(crate) provers: &'static [Prover],
     /// Whether a history holds anything that the anomaly could show in.
     pub(crate) is_exercised: fn(&Contents<'_>) -> bool,
     /// What makes a violation definite while the history is still being written, if anything does.
     pub(crate) definite: Option<&'static [Definite]>,
-}
-
-/// A family of causes. `causes::provers` has the code of each.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Prover {
-    Acknowledgement,
-    AnswerBeforeLoss,
-    Batch,
-    BatchOrder,
-    CommitAhead,
-    CommitBehind,
-    Compaction,
-    CoordinatorLog,
-    Corruption,
-    Deletion,
-    DiscardedTopic,
-    Failover,
-    Fencing,
-    Fetch,
-    Hanging,
-    Leader,
-    /// Proves nothing, but tells cases apart by the error that a broker logged.
-    LoggedError,
-    Lookup,
-    Markers,
-    MissedMarker,
-    OffsetsKept,
-    OffsetsOverwritten,
-    Rebalance,
-    Response,
-    Restart,
-    Retry,
-    /// Proves nothing, but links cases to a loss that other cases of their partition prove.
-    Rollback,
-    Starvation,
 }
 
 /// Whose order a case rests on. Logs of several machines are merged by clocks that may disagree.

@@ -24,7 +24,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |has| has.has_share_poll(),
     definite: None,
 };

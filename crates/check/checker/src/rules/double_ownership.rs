@@ -10,8 +10,7 @@
 //! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -30,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Rebalance, Prover::CoordinatorLog],
     is_exercised: |has| {
         has.observed.ownership.assignments().iter().any(|one| one.generation.is_some())
     },

@@ -11,7 +11,7 @@
 use super::observe::Observations;
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Promise,
-    Prover, Rule, Since, Tally,
+    Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -37,7 +37,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
-    provers: &[Prover::Retry],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

@@ -27,7 +27,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |has| has.has_batch(|batch| batch.producer.is_some()),
     definite: None,
 };

@@ -15,8 +15,8 @@
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -39,7 +39,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Markers, Prover::Rollback, Prover::CoordinatorLog],
     is_exercised: |_| true,
     definite: None,
 };

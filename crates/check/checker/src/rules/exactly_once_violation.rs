@@ -19,8 +19,8 @@
 //! - *Committed without its outputs*: see `missing_outputs`.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
-    Since, Tally, Unit, digest, missing_outputs,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since,
+    Tally, Unit, digest, missing_outputs,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -49,13 +49,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[
-        Prover::Markers,
-        Prover::OffsetsOverwritten,
-        Prover::OffsetsKept,
-        Prover::CoordinatorLog,
-        Prover::Fetch,
-    ],
     is_exercised: |has| !has.observed.derived.is_empty(),
     definite: None,
 };

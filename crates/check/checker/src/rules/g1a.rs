@@ -9,8 +9,8 @@
 //! is at more offsets than they can explain. A tombstone is a case only at the offset that a failed operation got for it.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise,
-    Prover, Rule, Since, Tally, Unit, digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise, Rule,
+    Since, Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -33,7 +33,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Exposed,
-    provers: &[Prover::MissedMarker, Prover::Markers, Prover::CoordinatorLog],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

@@ -16,8 +16,8 @@
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover, Rule,
-    Since, Tally, Unit, digest,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule, Since,
+    Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
 use crate::cold::Order;
@@ -42,7 +42,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Hanging, Prover::Rollback, Prover::CoordinatorLog],
     is_exercised: |has| {
         !has.observed.ends.is_empty()
             || !has.observed.unstable.is_empty()

@@ -23,7 +23,6 @@ pub(crate) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |has| !has.history.is_printed(),
     definite: None,
 };

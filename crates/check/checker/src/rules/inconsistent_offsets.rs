@@ -18,7 +18,7 @@
 use super::observe::Observations;
 use super::{
     Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -44,7 +44,6 @@ pub(super) const RULE: Rule = Rule {
         })
     }),
     damage: Damage::Misplaced,
-    provers: &[Prover::Failover, Prover::Rollback],
     is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
 };

@@ -20,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
-    provers: &[],
     is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
 };

@@ -7,8 +7,8 @@
 //! aborted records either (see `aborted_skips`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since,
-    aborted_skips, jumps,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, aborted_skips,
+    jumps,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -24,7 +24,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::Fetch],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

@@ -5,8 +5,7 @@
 //! The proxy checks each response, and records the invalid ones. `observations::witness` sets aside those that a fault explains.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::brokers;
 use crate::facts::Context;
@@ -23,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Response],
     is_exercised: |has| has.around.witnessed.has_checked_responses,
     definite: None,
 };

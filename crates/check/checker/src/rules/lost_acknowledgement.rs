@@ -6,8 +6,7 @@
 //! delivered again.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
@@ -24,7 +23,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Acknowledgement],
     is_exercised: |has| has.history.deliveries.has_failed_acknowledgement(),
     definite: None,
 };

@@ -7,8 +7,7 @@
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
@@ -33,7 +32,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Fetch],
     is_exercised: |has| {
         has.observed.ends.iter().any(|ends| ends.beginning.is_some())
             || (0..has.history.len()).any(|row| seeks(has.history, row))

@@ -7,8 +7,8 @@
 //! durable.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover,
-    Rule, Since, Tally, Unit, digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule,
+    Since, Tally, Unit, digest,
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
@@ -30,7 +30,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Missing,
-    provers: &[Prover::DiscardedTopic, Prover::Compaction, Prover::Failover, Prover::Fetch],
     is_exercised: |has| has.config.compacted == Some(true),
     definite: None,
 };

@@ -15,8 +15,7 @@
 //! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
@@ -36,7 +35,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Markers, Prover::Fetch],
     is_exercised: |_| true,
     definite: None,
 };

@@ -22,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_lost_topic(),
     confirmation: Confirmation::None,
     damage: Damage::Missing,
-    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

@@ -18,8 +18,8 @@
 //! operation or the operation is a transaction, and if no other operation sent the same value.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover,
-    Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
@@ -40,13 +40,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[
-        Prover::DiscardedTopic,
-        Prover::Failover,
-        Prover::Markers,
-        Prover::Batch,
-        Prover::Fetch,
-    ],
     is_exercised: |_| true,
     definite: None,
 };

@@ -43,7 +43,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |has| !has.observed.accepted.is_empty(),
     definite: None,
 };

@@ -85,7 +85,7 @@ mod zombie_commit;
 mod zombie_write;
 
 pub(crate) use about::Unit;
-pub(crate) use descriptor::{Clock, Confirmation, Contents, Definite, Prover, Rule};
+pub(crate) use descriptor::{Clock, Confirmation, Contents, Definite, Rule};
 
 use self::about::{About, digest};
 

@@ -20,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |has| !has.history.printed.dumps.is_empty(),
     definite: None,
 };

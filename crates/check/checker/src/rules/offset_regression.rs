@@ -12,7 +12,7 @@
 
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -36,7 +36,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Misplaced,
-    provers: &[Prover::Leader, Prover::Markers, Prover::AnswerBeforeLoss],
     is_exercised: |has| !has.observed.ends.is_empty(),
     definite: None,
 };

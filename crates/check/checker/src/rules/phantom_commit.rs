@@ -21,8 +21,7 @@
 use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -53,7 +52,6 @@ pub(super) const RULE: Rule = Rule {
             && case.rows.iter().all(|row| ctx.history.op(*row) != Op::ShareState)
     }),
     damage: Damage::Other,
-    provers: &[Prover::OffsetsKept, Prover::CommitAhead],
     is_exercised: |has| !has.observed.committed.is_empty() && has.config.auto_commit == Some(false),
     definite: None,
 };

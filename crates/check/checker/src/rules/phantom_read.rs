@@ -11,8 +11,8 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -38,7 +38,6 @@ pub(super) const RULE: Rule = Rule {
         case.rows.iter().all(|row| ctx.history.op(*row) != Op::ShareFetch)
     }),
     damage: Damage::Exposed,
-    provers: &[Prover::Failover],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::States(Claim::AllProducers),

@@ -8,8 +8,7 @@
 //! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since, jumps,
-    seeks,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, jumps, seeks,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -26,7 +25,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::Fetch],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

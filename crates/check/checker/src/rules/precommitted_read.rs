@@ -7,8 +7,8 @@
 //! record with the same value, as when an application puts a record back into its topic.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -28,7 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Markers],
     is_exercised: |has| has.history.has(|f| *f == F::Txn),
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

@@ -12,7 +12,7 @@
 
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise,
-    Promise, Prover, Rule, Since, Tally,
+    Promise, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -30,7 +30,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
     damage: Damage::Misplaced,
-    provers: &[Prover::Rollback],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

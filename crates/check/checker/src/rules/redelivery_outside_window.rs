@@ -8,8 +8,8 @@
 //! `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since,
+    Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -33,7 +33,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
-    provers: &[Prover::Restart, Prover::CoordinatorLog],
     is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };

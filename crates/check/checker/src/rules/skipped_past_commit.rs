@@ -19,8 +19,7 @@
 //! A case is not sound if the group may have had members who are not in the history.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -50,7 +49,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::CommitAhead, Prover::OffsetsKept, Prover::Fetch],
     is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };

@@ -25,7 +25,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |_| true,
     definite: None,
 };

@@ -10,8 +10,8 @@
 
 use super::gaps;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::cold::{Gather, Order};
@@ -33,7 +33,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::MissedMarker, Prover::Leader, Prover::Fetch],
     is_exercised: |_| true,
     definite: None,
 };

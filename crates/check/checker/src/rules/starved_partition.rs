@@ -15,8 +15,8 @@
 //! without any, and is never assigned again; other recorders may have missed its new owner.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Prover,
-    Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::availability;
 use crate::facts::Context;
@@ -41,7 +41,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Starvation],
     is_exercised: |_| true,
     definite: None,
 };

@@ -5,9 +5,7 @@
 //! From the row that ends the recovery of a run: one case for each task that `facts::recovery` leaves no doubt about. Each kind of task has
 //! its own anomaly, so that a known one hides no other.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_QUORUM, STUCK_REPLICA, UNREADABLE_LOG,
 };
@@ -27,7 +25,6 @@ pub(super) const PRODUCER: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::LoggedError],
     is_exercised: |has| has.history.shows_recovery(),
     definite: None,
 };

@@ -6,9 +6,7 @@
 //! budget `recovery_ms`, or else after 60 s.
 
 use super::durations::ns;
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -26,7 +24,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::LoggedError],
     is_exercised: |has| has.history.has_broker_processes(),
     definite: None,
 };

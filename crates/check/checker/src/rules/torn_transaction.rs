@@ -7,8 +7,8 @@
 
 use super::description::Record;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover,
-    Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -28,7 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::Markers, Prover::CoordinatorLog, Prover::Fetch],
     is_exercised: |has| has.history.has(|f| *f == F::Txn),
     definite: None,
 };

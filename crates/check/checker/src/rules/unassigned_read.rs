@@ -33,7 +33,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     is_exercised: |has| {
         !has.observed.ownership.assignments().is_empty() || has.history.has(|f| *f == F::Assign)
     },

@@ -16,7 +16,7 @@
 use super::description::Lookup;
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -39,7 +39,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::AnswerBeforeLoss, Prover::Lookup],
     is_exercised: |has| !time_lookups(has.history).is_empty(),
     definite: None,
 };

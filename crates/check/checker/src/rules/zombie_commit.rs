@@ -9,8 +9,7 @@
 //! that of its commit: with KIP-848 that may still be its epoch.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -30,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Rebalance, Prover::CoordinatorLog],
     is_exercised: |has| has.observed.accepted.iter().any(|one| one.generation.is_some()),
     definite: None,
 };

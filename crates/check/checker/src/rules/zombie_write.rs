@@ -8,8 +8,7 @@
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::cold::Gather;
@@ -30,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Fencing, Prover::CoordinatorLog],
     is_exercised: |has| !has.observed.inits.is_empty(),
     definite: None,
 };

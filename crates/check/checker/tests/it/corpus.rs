@@ -4,7 +4,7 @@ use crate::support;
 
 use perjury_checker::{Contract, Judgement, Report, Verdict};
 use perjury_render as render;
-use perjury_report::catalogue::brief::brief;
+use perjury_report::catalogue::causes;
 use std::collections::BTreeSet;
 
 #[test]
@@ -31,7 +31,11 @@ fn every_history_is_judged_as_labelled() {
             wrong.push(format!("{}: {:?}, expected {reasons:?}", case.name, report.reasons));
         }
         let causes: Vec<String> = report.findings.into_iter().filter_map(|f| f.cause).collect();
-        assert!(causes.iter().all(|cause| brief(cause).is_some()), "{}: {causes:?}", case.name);
+        assert!(
+            causes.iter().all(|cause| causes::named(cause).is_some()),
+            "{}: {causes:?}",
+            case.name
+        );
         if let Some(expected) = case.expected.causes.filter(|expected| *expected != causes) {
             wrong.push(format!("{}: caused by {causes:?}, expected {expected:?}", case.name));
         }

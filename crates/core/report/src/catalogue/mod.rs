@@ -8,8 +8,8 @@
 
 pub mod applications;
 pub mod availability;
-pub mod brief;
 pub mod brokers;
+pub mod causes;
 mod clause;
 pub mod clients;
 pub mod durability;

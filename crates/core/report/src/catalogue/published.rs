@@ -1,12 +1,12 @@
-//! Bugs that others have published, by the cause that shows them. Neither a verdict nor a search depends on this list.
+//! Bugs that others have published, and the systems that have them. Neither a verdict nor a search depends on them.
 
-use super::brief::Cause;
+use super::causes;
 
 /// A published bug.
 #[derive(Debug, Clone, Copy)]
 pub struct Published {
     /// The cause that a report proves.
-    pub cause: Cause,
+    pub cause: &'static str,
     /// Whose bug it is.
     pub(super) owner: &'static str,
     /// Where it is described.
@@ -84,118 +84,10 @@ fn is_before(version: &str, fixed: Release) -> bool {
     release(version).is_some_and(|own| own < fixed)
 }
 
-const LATE_REQUEST: Published = Published {
-    cause: "late-end-of-transaction",
-    owner: "Kafka's transaction protocol",
-    link: "https://issues.apache.org/jira/browse/KAFKA-17754",
-    affected: Some("4.4.0"),
-    client: None,
-    is_fixed: false,
-    scope: Scope::OldTransactions,
-    remedy: "The fix needs Kafka 4.0 or newer and a client that supports KIP-890, such as the Java client 4.0. librdkafka does not support KIP-890.",
-};
-
-const MISSED_TOMBSTONE: Published = Published {
-    cause: "replica-missed-tombstone",
-    owner: "Apache Kafka's brokers",
-    link: "https://www.redpanda.com/blog/kafka-log-compaction-bug-fix-streaming",
-    affected: Some("4.4.0"),
-    client: None,
-    is_fixed: false,
-    scope: Scope::Brokers(UNFIXED),
-    remedy: "Set delete.retention.ms (default: one day) higher than the longest time that a broker may be offline, or empty that broker's log directories before it rejoins.",
-};
-
-pub(super) const LARGEST_TIMESTAMP_MISPLACED: Published = Published {
-    cause: "largest-timestamp-misplaced",
-    owner: "Apache Kafka's brokers",
-    link: "https://issues.apache.org/jira/browse/KAFKA-16310",
-    affected: Some("3.6.0"),
-    client: None,
-    is_fixed: true,
-    scope: Scope::Brokers([3, 8, 0]),
-    remedy: "Kafka 3.8.0 has the fix. Until then, pass the returned timestamp to offsetsForTimes to get the right offset.",
-};
-
 /// All that a cause shows.
-pub const PUBLISHED: [Published; 12] = [
-    LATE_REQUEST,
-    // The same defect: a request does not say to which transaction it belongs.
-    Published { cause: "late-offsets-overwrote", affected: None, ..LATE_REQUEST },
-    Published {
-        cause: "late-offset-commit",
-        owner: "Apache Kafka's brokers",
-        link: "https://issues.apache.org/jira/browse/KAFKA-15449",
-        affected: Some("3.6.0"),
-        client: None,
-        is_fixed: true,
-        scope: Scope::Brokers([3, 7, 0]),
-        remedy: "Kafka 3.7.0 has the fix.",
-    },
-    Published {
-        cause: "producer-epoch-raised",
-        owner: "the client, librdkafka",
-        link: "https://github.com/confluentinc/librdkafka/issues/4953",
-        affected: None,
-        client: None,
-        is_fixed: false,
-        scope: Scope::Client(LIBRDKAFKA, UNFIXED),
-        remedy: "A longer message.timeout.ms makes it rarer; transactions avoid it.",
-    },
-    Published {
-        cause: "retry-refused",
-        owner: "Apache Kafka's brokers",
-        link: "https://issues.apache.org/jira/browse/KAFKA-12207",
-        affected: None,
-        client: None,
-        is_fixed: false,
-        scope: Scope::Brokers(UNFIXED),
-        remedy: "After a restart a broker recognises only the last batch of each producer. Transactions avoid it, and so does max.in.flight.requests.per.connection=1.",
-    },
-    MISSED_TOMBSTONE,
-    Published { cause: "replica-missed-marker", ..MISSED_TOMBSTONE },
-    Published {
-        cause: "last-replica-lost-tail",
-        owner: "Kafka's replication protocol",
-        link: "https://kafka.apache.org/42/operations/eligible-leader-replicas",
-        affected: Some("4.0.0"),
-        client: None,
-        is_fixed: true,
-        scope: Scope::Brokers([4, 1, 0]),
-        remedy: "KIP-966 fixes it. From Kafka 4.1 on, new clusters have this fix enabled by default.",
-    },
-    LARGEST_TIMESTAMP_MISPLACED,
-    Published {
-        cause: "expired-batch-overwritten",
-        owner: "Apache Kafka's Java producer",
-        link: "https://issues.apache.org/jira/browse/KAFKA-19012",
-        affected: Some("4.0.0"),
-        client: Some("java"),
-        is_fixed: true,
-        scope: Scope::Client(JAVA, [4, 1, 2]),
-        remedy: "The Java client 4.1.2 has the fix.",
-    },
-    Published {
-        cause: "acknowledgement-dropped",
-        owner: "Apache Kafka's Java share consumer",
-        link: "https://issues.apache.org/jira/browse/KAFKA-20330",
-        affected: Some("4.2.0"),
-        client: Some("java"),
-        is_fixed: true,
-        scope: Scope::Client(JAVA, [4, 4, 0]),
-        remedy: "The Java client 4.4.0 has the fix. Until then, treat a partition that is missing from the result of commitSync as failed.",
-    },
-    Published {
-        cause: "late-write-accepted",
-        owner: "Apache Kafka's brokers",
-        link: "https://issues.apache.org/jira/browse/KAFKA-14561",
-        affected: Some("3.5.1"),
-        client: Some("java"),
-        is_fixed: true,
-        scope: Scope::Brokers([3, 6, 0]),
-        remedy: "Kafka 3.6.0 has the fix, unless transaction.partition.verification.enable is false. kafka-transactions.sh can abort the transaction.",
-    },
-];
+pub fn all() -> impl Iterator<Item = Published> {
+    causes::ALL.iter().filter_map(|cause| cause.published())
+}
 
 impl Published {
     /// Whether this system is known to have it. The symptom of a product's bug in a fixed release, or in another product, is a new bug.
@@ -226,7 +118,7 @@ impl Published {
     /// The bug that has this cause.
     #[must_use]
     pub fn of(cause: &str) -> Option<Published> {
-        PUBLISHED.into_iter().find(|bug| bug.cause == cause)
+        causes::named(cause)?.published()
     }
 }
 

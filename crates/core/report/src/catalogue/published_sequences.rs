@@ -1,6 +1,7 @@
 //! The known bugs of Apache Kafka that the workload `protocol` shows, by what their shrunk sequences have in common.
 
-use super::published::{LARGEST_TIMESTAMP_MISPLACED, Published, Scope, System, UNFIXED};
+use super::causes::MISPLACED_TIMESTAMP;
+use super::published::{Published, Scope, System, UNFIXED};
 use std::collections::BTreeSet;
 
 const LARGEST: &str = "the largest timestamp comes with a wrong offset";
@@ -66,7 +67,7 @@ const ALL: [SequenceBug; 8] = [
         needs: &[&[DELETION]],
     },
     SequenceBug {
-        bug: LARGEST_TIMESTAMP_MISPLACED,
+        bug: MISPLACED_TIMESTAMP,
         problems: &[LARGEST],
         needs: &[&["gzip", "snappy", "lz4", "zstd", "the setting compression.type", "a restart"]],
     },

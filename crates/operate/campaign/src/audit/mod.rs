@@ -39,7 +39,7 @@ use crate::matrix::Resolved;
 use crate::search::{Ended, Execution, Search};
 use behaviour::Behaviour;
 use outcome::Outcome;
-use perjury_report::catalogue::brief::brief;
+use perjury_report::catalogue::causes;
 use perjury_report::promise::PromiseResult;
 use perjury_run::{Promise, ResolveContext, RunPlan, Settings, Span, Survey};
 use perjury_store::{Provenance, Purpose, RunDir};
@@ -206,7 +206,7 @@ fn faults_named(names: &[String]) -> Result<Vec<Action>, String> {
 
 impl AuditPlan {
     fn validate_for(&self, bases: &[RunPlan], faults: &[Action]) -> Result<(), String> {
-        if let Some(cause) = self.until.iter().find(|cause| brief(cause).is_none()) {
+        if let Some(cause) = self.until.iter().find(|cause| causes::named(cause).is_none()) {
             return Err(format!(
                 "until: there is no cause {cause:?}; a report names that of each finding"
             ));

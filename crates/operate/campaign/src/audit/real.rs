@@ -1,7 +1,7 @@
 //! Calibration on Apache Kafka: how often audits find its published bugs, and whether they report one that is fixed.
 
 use super::Scorecard;
-use perjury_report::catalogue::published::{PUBLISHED, Published};
+use perjury_report::catalogue::published::{self, Published};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -62,7 +62,7 @@ impl Real {
             let (affected, fixed) = (release(bug.affected?), bug.is_fixed.then(|| release(NEWEST)));
             Some(Recall { bug: bug.cause, link: bug.link, affected, fixed })
         };
-        let mut all = Vec::from_iter(PUBLISHED.into_iter().filter_map(recall));
+        let mut all = Vec::from_iter(published::all().filter_map(recall));
         let known = Vec::from_iter(all.iter().map(|one| one.bug));
         if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
             return Err(format!(

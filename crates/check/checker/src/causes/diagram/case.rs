@@ -4,10 +4,11 @@ use crate::facts::index::Slot;
 use crate::finding::Link;
 use crate::rules::description::Description;
 use perjury_history::KeyId;
+use perjury_report::catalogue::causes::Cause;
 
 pub(super) struct Case<'a> {
     pub(super) anomaly: &'a str,
-    pub(super) cause: Option<&'a str>,
+    pub(super) cause: Option<&'static Cause>,
     /// What its rule states about it.
     pub(super) stated: &'a Description,
     /// Its topic-partition.

@@ -9,11 +9,11 @@ use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::finding::diagram::{Cell, Mark};
 use crate::names;
-use crate::names::cause;
 use crate::observations::{Deletion, FIGURES};
 use crate::rules::description::Particulars;
 use crate::words;
 use perjury_history::KeyId;
+use perjury_report::catalogue::causes;
 
 /// How the label of the last event changes.
 enum Says {
@@ -38,7 +38,9 @@ pub(super) fn draw(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, last: usize) {
     let is_unread = matches!(case.anomaly, names::LOST_WRITE | names::LOST_TAIL | names::UNSEEN);
     if is_unread && case.stated.send == Some(last) && passing(ctx, case).is_none() {
         let log = sketch.part(case.key);
-        if let (Some(cause::MISSING_BATCH_ACCEPTED), [_, next]) = (case.cause, case.chain) {
+        if case.cause == Some(causes::MISSING_BATCH_ACCEPTED)
+            && let [_, next] = case.chain
+        {
             let (producer, label) = (sketch.actor(last), format!("the next batch: {}", next.label));
             sketch.add(sketch.of(next), producer, label).coming_from(log);
         }

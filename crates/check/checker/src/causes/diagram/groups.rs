@@ -5,10 +5,10 @@ use super::sketch::{Drawn, Moment, Sketch, is_of_broker};
 use crate::facts::Context;
 use crate::finding::diagram::State;
 use crate::names;
-use crate::names::cause;
 use crate::observations::{asked_offsets, moves};
 use perjury_history::{F, Kind};
 use perjury_model::groups::Assignment;
+use perjury_report::catalogue::causes;
 use std::collections::BTreeSet;
 
 /// The anomalies in which it matters who owned the topic-partition.
@@ -59,10 +59,9 @@ pub(super) fn background(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, end: usiz
         sketch.period(member, from..=until, State::Active, format!("owns {key}"));
     }
     if case.chain.iter().any(is_of_broker) {
-        let is_coordinator = matches!(
-            case.cause,
-            Some(cause::COMMITS_LOST_WITH_COORDINATOR | cause::NEW_COORDINATOR_BEHIND)
-        );
+        let of_coordinators =
+            [causes::COMMITS_LOST_WITH_COORDINATOR, causes::NEW_COORDINATOR_BEHIND];
+        let is_coordinator = case.cause.is_some_and(|cause| of_coordinators.contains(&cause));
         let lane = sketch.part(if is_coordinator { "coordinator" } else { key });
         sketch.brokers(case.chain, Some(lane));
     }
@@ -113,8 +112,8 @@ pub(super) fn offsets(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) 
 /// Draws the answer that sent a member past its group's commit, where the cause implies one.
 pub(super) fn misled(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) -> Option<()> {
     let what = match case.cause.filter(|_| !case.chain.is_empty())? {
-        cause::COMMIT_TAKEN_FOR_LAST => "one too far",
-        cause::END_OF_LOG_COMMITTED => "the end of the log",
+        cause if cause == causes::COMMIT_TAKEN_FOR_LAST => "one too far",
+        cause if cause == causes::END_OF_LOG_COMMITTED => "the end of the log",
         _ => return None,
     };
     let start = sketch.ctx.observed().starts.iter().find(|s| s.row == row && s.at.1 == case.key)?;

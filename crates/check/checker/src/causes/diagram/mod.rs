@@ -17,21 +17,21 @@ use self::case::Case;
 use crate::facts::Context;
 use crate::finding::Finding;
 use crate::finding::diagram::{Diagram, Mark};
-use crate::names::cause;
 use crate::rules::description::Description;
+use perjury_report::catalogue::causes::{self, Cause};
 
 /// The causes that are told by what the brokers did.
-const OF_REPLICAS: [&str; 10] = [
-    cause::ACKNOWLEDGED_EARLY,
-    cause::DEPOSED_LEADER_ANSWERS,
-    cause::DIVERGENT_LOG_KEPT,
-    cause::LEADER_CUT_ITS_LOG,
-    cause::NEW_LEADER_BEHIND,
-    cause::LAST_REPLICA_LOST_TAIL,
-    cause::NOT_ON_DISK,
-    cause::SERVED_UNCOMMITTED,
-    cause::TOPIC_FORGOTTEN,
-    cause::UNCLEAN_ELECTION,
+const OF_REPLICAS: [&Cause; 10] = [
+    causes::ACKNOWLEDGED_EARLY,
+    causes::DEPOSED_LEADER_ANSWERS,
+    causes::DIVERGENT_LOG_KEPT,
+    causes::LEADER_CUT_ITS_LOG,
+    causes::NEW_LEADER_BEHIND,
+    causes::LAST_REPLICA_LOST_TAIL,
+    causes::NOT_ON_DISK,
+    causes::SERVED_UNCOMMITTED,
+    causes::TOPIC_FORGOTTEN,
+    causes::UNCLEAN_ELECTION,
 ];
 
 /// Draws this case of the finding's anomaly. `is_proved` says whether the finding's chain is a proof about it.
@@ -43,7 +43,7 @@ pub(super) fn draw(
 ) -> Option<Diagram> {
     let key = stated.partition.as_deref()?;
     let chain = if is_proved { finding.chain.as_slice() } else { &[] };
-    let (anomaly, cause) = (finding.anomaly.as_str(), finding.cause.as_deref());
+    let (anomaly, cause) = (finding.anomaly.as_str(), super::party::cause_of(finding));
     let case = Case { anomaly, cause, stated, key, chain };
     let special = if cause.is_some_and(|cause| OF_REPLICAS.contains(&cause)) {
         Some(failover::draw(ctx, &case, finding))
@@ -53,7 +53,7 @@ pub(super) fn draw(
         retries::draw(ctx, &case)
     };
     let mut diagram = special.or_else(|| operations::draw(ctx, &case))?.finish();
-    if cause == Some(cause::RETENTION) {
+    if cause == Some(causes::RETENTION) {
         // Deleting old records is what retention is for.
         let cells =
             diagram.logs.iter_mut().flat_map(|log| &mut log.cells).map(|cell| &mut cell.mark);

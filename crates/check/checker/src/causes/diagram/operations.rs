@@ -3,6 +3,7 @@
 use super::case::Case;
 use super::sketch::{Drawn, Sketch, is_of_broker, row_of};
 use super::{conclusion, groups};
+use perjury_report::catalogue::causes::{self, Cause};
 
 use crate::causes::chain;
 use crate::cold::Gather;
@@ -17,8 +18,7 @@ use std::collections::BTreeSet;
 /// How many operations of a case are drawn.
 const ROWS_MAX: usize = 8;
 /// The causes that turn on what became of a request, which only their proofs say.
-const OF_REQUESTS: [&str; 2] =
-    [names::cause::EXPIRED_BATCH_OVERWRITTEN, names::cause::LATE_WRITE_ACCEPTED];
+const OF_REQUESTS: [&Cause; 2] = [causes::EXPIRED_BATCH_OVERWRITTEN, causes::LATE_WRITE_ACCEPTED];
 
 pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
     let mut rows: BTreeSet<usize> = case.rows().take(ROWS_MAX).gather();
@@ -51,7 +51,7 @@ pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sket
             _ => tell(&mut sketch, case, row),
         }
     }
-    if case.cause == Some(names::cause::COMPACTION_KEPT_OLDER) {
+    if case.cause == Some(causes::COMPACTION_KEPT_OLDER) {
         let log = sketch.part(case.key);
         sketch.add(sketch.at(last), log, "is compacted").infer();
     }

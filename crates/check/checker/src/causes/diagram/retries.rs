@@ -6,13 +6,13 @@ use super::sketch::{Drawn, Sketch, is_of_broker};
 use crate::facts::Context;
 use crate::finding::{Link, Step};
 use crate::names;
-use crate::names::cause;
 use crate::rules::observe::Observations;
+use perjury_report::catalogue::causes;
 
 /// Draws a duplicate that is proved to come from a retry. Clients do not record their attempts, so those are inferred.
 pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sketch<'c, 'h>> {
     let is_retry =
-        case.anomaly == names::DUPLICATE && case.cause != Some(cause::OLD_PRODUCER_ACCEPTED);
+        case.anomaly == names::DUPLICATE && case.cause != Some(causes::OLD_PRODUCER_ACCEPTED);
     let (key, slot) = case.record().filter(|_| is_retry && !case.chain.is_empty())?;
     let ([first, second], table) = (copies(case)?, ctx.index.key(key));
     let (sent, value) = (table.sent_at(slot)?, ctx.quoted(table, slot));
@@ -34,7 +34,7 @@ pub(super) fn draw<'c, 'h>(ctx: &'c Context<'h>, case: &Case<'_>) -> Option<Sket
     }
     let is_refusal = |link: &&Link| link.step == Step::Read && link.process.is_none();
     let refusal =
-        case.chain.iter().find(is_refusal).filter(|_| case.cause == Some(cause::RETRY_REFUSED));
+        case.chain.iter().find(is_refusal).filter(|_| case.cause == Some(causes::RETRY_REFUSED));
     if let Some(link) = refusal {
         sketch.add(sketch.of(link), producer, "has a retry refused").coming_from(log);
     }

@@ -9,11 +9,11 @@ use crate::cold::Order;
 use crate::facts::Context;
 use crate::finding::diagram::{Mark, State};
 use crate::names;
-use crate::names::cause;
 use crate::observations::says_transaction_ended;
 use crate::observations::writes_count;
 use crate::words;
 use perjury_history::{KeyId, Kind};
+use perjury_report::catalogue::causes;
 use std::collections::BTreeMap;
 
 /// How many topic-partitions of a torn transaction are drawn.
@@ -157,8 +157,10 @@ impl Drawing<'_, '_, '_> {
         let (ctx, case) = (self.sketch.ctx, self.case);
         let (lost, passed) = (case.stated.offset?, passing(ctx, case));
         let aborted = match case.cause {
-            Some(cause::MARKERS_DIFFER) => Some("abort marker"),
-            Some(cause::LATE_END_OF_TRANSACTION) => Some("abort marker, from a late request"),
+            Some(cause) if cause == causes::MARKERS_DIFFER => Some("abort marker"),
+            Some(cause) if cause == causes::LATE_END_OF_TRANSACTION => {
+                Some("abort marker, from a late request")
+            }
             _ => None,
         };
         for part in parts {
@@ -198,10 +200,13 @@ impl Drawing<'_, '_, '_> {
     fn aborted_read(&mut self) -> Option<()> {
         let (key, read) = (self.case.key, self.case.stated.breach?);
         match self.case.cause {
-            Some(cause::ABORTED_RECORDS_SERVED) if self.ended <= self.sketch.at(read) => {
+            Some(cause)
+                if cause == causes::ABORTED_RECORDS_SERVED
+                    && self.ended <= self.sketch.at(read) =>
+            {
                 self.marker(key, read, "abort marker", Mark::Plain);
             }
-            Some(cause::LATE_END_OF_TRANSACTION) => {
+            Some(cause) if cause == causes::LATE_END_OF_TRANSACTION => {
                 self.marker(key, read, "commit marker, from a late request", Mark::Damage);
             }
             _ => {}
@@ -228,7 +233,7 @@ impl Drawing<'_, '_, '_> {
     fn hanging(&mut self) -> Option<()> {
         let (key, stable) = (self.case.key, self.case.stated.offset?);
         let (first, last) = (self.case.stated.promise?, self.case.stated.breach?);
-        if self.case.cause == Some(cause::MARKER_MISSING) {
+        if self.case.cause == Some(causes::MARKER_MISSING) {
             self.marker(key, last, "gets no marker", Mark::Damage);
             self.sketch.newest()?.lost = true;
         }

@@ -65,7 +65,7 @@ fn steps(ctx: &Context<'_>, finding: &Finding, trace: &Trace) -> Vec<Told> {
     let has_arrival = trace.requests.iter().any(|one| one.arrived.is_some());
     let has_in_sync = trace.logged.iter().any(|one| matches!(one.about, About::InSync(_)));
     // What such a client reported is the very thing that is wrong.
-    let is_of_client = finding.cause.as_deref().is_none_or(super::party::is_of_client);
+    let is_of_client = super::party::cause_of(finding).is_none_or(super::party::is_of_client);
     let mut all = in_order_of_log(trace);
     for link in &finding.chain {
         match link.step {

@@ -51,7 +51,7 @@ fn a_long_audit_tries_the_whole_table_and_each_written_schedule() {
     let (audit, plans) = clean(180, KAFKA, 1);
     assert_eq!(WRITTEN.len(), include_str!("../written.toml").matches("[[schedule]]").count());
     for one in WRITTEN.iter() {
-        let is_known = perjury_report::catalogue::brief::brief(&one.bug).is_some()
+        let is_known = perjury_report::catalogue::causes::named(&one.bug).is_some()
             || one.bug.parse::<perjury_testbed::Bug>().is_ok()
             || include_str!("../../../../../../web/manual/findings.md")
                 .contains(&format!("[{}]", one.bug));

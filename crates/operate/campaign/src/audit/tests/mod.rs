@@ -484,7 +484,7 @@ fn each_cause_is_listed_once_and_counted_for_its_release() {
     let on = |version, client| real::Subject { version, client };
     real.count(on("3.6.0", None), &card);
     real.count(on("4.4.0", Some("java")), &card);
-    assert_eq!([0, 1].map(|at| real.0[at].affected.found_after_ms.clone()), [vec![7000], vec![]]);
+    assert_eq!([0, 1].map(|at| real.0[at].affected.found_after_ms.clone()), [vec![], vec![7000]]);
     assert!(!real.accuses_a_fix() && real.to_string().contains("0 of 1 on 3.6.0"), "{real}");
     real.count(on("4.4.0", None), &card);
     assert!(real.accuses_a_fix());

@@ -3,7 +3,7 @@
 use super::counts::{self, Counted, Where};
 use super::facts::{Facts, integers, items, text};
 use perjury_checker::Report;
-use perjury_report::catalogue::published::PUBLISHED;
+use perjury_report::catalogue::published;
 use regex::{Captures, Regex};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -139,7 +139,7 @@ impl<'a> Reader<'a> {
     pub(super) fn untrue(&self, text: &str, scope: Scope<'_>) -> Vec<String> {
         let mut untrue = Vec::new();
         // What others have published says nothing about this history.
-        let own = PUBLISHED.iter().flat_map(|bug| [bug.to_string(), bug.resemblance()]).fold(
+        let own = published::all().flat_map(|bug| [bug.to_string(), bug.resemblance()]).fold(
             text.to_owned(),
             |text, bug| {
                 let plain = text.replace('`', "");
