@@ -5,15 +5,13 @@ use crate::causes;
 use crate::conclusion::{self, Figures, Stages};
 use crate::context::Context;
 use crate::guesses::{self, Guess};
-use crate::judgement::Outcome;
-use crate::judgement::judge::{self};
 use crate::judgement::judged::Judged;
+use crate::judgement::{Outcome, judge};
 use crate::ledger::DamagedRecord;
 use crate::listed::Checked;
 use crate::options::Options;
 use crate::report::{ContractReport, Report};
-use crate::rules::Rule;
-use crate::rules::{RULES, cycles};
+use crate::rules::{RULES, Rule, cycles};
 use crate::subject::Subject;
 use perjury_history::printed::FileAccount;
 use perjury_history::{Claims, History};
@@ -136,7 +134,7 @@ fn of_effects(history: &History, options: &Options) -> Option<Report> {
         perjury_sequences::check(
             history,
             &options.rules,
-            System { kafka: rows::kafka_version(&history.header), client: None },
+            System { kafka: rows::kafka_version(&history.header), ..System::default() },
         )
     };
     let report = perjury_app_checker::check(history, &options.rules, max)

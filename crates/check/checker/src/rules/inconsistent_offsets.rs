@@ -18,7 +18,7 @@
 use super::observe::Observations;
 use super::{
     Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -42,7 +42,6 @@ pub(super) const RULE: Rule = Rule {
         case.rows.iter().all(|row| !matches!(ctx.history.op(*row), Op::Peek | Op::ShareFetch))
     }),
     damage: Damage::Misplaced,
-    provers: &[Prover::Failover, Prover::Rollback],
     is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
 };

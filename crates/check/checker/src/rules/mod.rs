@@ -18,6 +18,8 @@ mod corrupt_record;
 pub(crate) mod cycles;
 mod deleted_record_read;
 pub(crate) mod dependencies;
+pub(crate) mod dependencies;
+pub(crate) mod dependencies;
 pub(crate) mod description;
 mod descriptor;
 mod diverged_replicas;
@@ -86,7 +88,7 @@ mod zombie_commit;
 mod zombie_write;
 
 pub(crate) use about::Unit;
-pub(crate) use descriptor::{Clock, Confirmation, Contents, Definite, Prover, Rule};
+pub(crate) use descriptor::{Clock, Confirmation, Contents, Definite, Rule};
 
 use self::about::{About, digest};
 

@@ -11,8 +11,8 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -20,6 +20,7 @@ use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
 use perjury_model::records::{KeyIndex, Sign, Slot};
 use perjury_model::rows::{Op, Recorder, peeked, topic_of, unplaced_keys};
+use perjury_model::share_groups::LogEnd;
 use perjury_model::values::{Claim, KeyId, Scalar};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +37,6 @@ pub(super) const RULE: Rule = Rule {
         case.rows.iter().all(|row| ctx.history.op(*row) != Op::ShareFetch)
     }),
     damage: Damage::Exposed,
-    provers: &[Prover::Failover],
     is_exercised: |_| true,
     definite: Some(&[
         Definite::States(Claim::AllProducers),
@@ -157,7 +157,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 
 /// What a share group received where the log has nothing. Another record at that offset would be a case of `inconsistent-offsets`.
 fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (mut tally, mut seen) = (Tally::new(), BTreeSet::new());
+    let (mut tally, mut seen, mut ends) = (Tally::new(), BTreeSet::new(), BTreeMap::new());
     let polls = ctx.observed().peeks.iter().filter(|row| {
         ctx.history.op(**row) == Op::ShareFetch && ctx.history.recorder == Recorder::Perjury
     });
@@ -168,9 +168,8 @@ fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             continue;
         };
         let slot = ctx.history.value_id(&value).and_then(|value| key.slot_of(value));
-        let read = ctx.around.final_read.as_ref().filter(|read| read.completed && row < read.begin);
-        let is_beyond_end =
-            read.and_then(|read| read.targets.get(name)).is_some_and(|end| offset >= *end);
+        let end = ends.entry(id).or_insert_with(|| LogEnd::of(ctx, id));
+        let is_beyond_end = end.and_then(|end| end.at(row)).is_some_and(|end| offset >= end);
         let is_unsent = slot.and_then(|slot| sender(key, slot)).is_none();
         if key.slot_at_offset(offset).is_none()
             && (is_unsent || is_beyond_end)

@@ -7,8 +7,8 @@
 //! record with the same value, as when an application puts a record back into its topic.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::context::Context;
@@ -29,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Markers],
     is_exercised: |has| has.history.has_op(|op| op == Op::Txn),
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),

@@ -8,8 +8,7 @@
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::context::Context;
@@ -31,7 +30,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Fencing, Prover::CoordinatorLog],
     is_exercised: |has| has.history.has_op(|op| op == Op::InitTransactions),
     definite: None,
 };

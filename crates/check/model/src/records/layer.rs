@@ -14,6 +14,7 @@ use crate::settings::promises::Promises;
 use perjury_history::{
     Acks, Claim, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId,
 };
+use perjury_report::catalogue::published::System;
 
 /// The records that clients sent and polled, with what every question about them needs.
 pub struct Records<'a> {
@@ -255,6 +256,15 @@ impl<'a> Records<'a> {
         match self.number_of(id, slot).filter(|_| !self.cluster.stored.is_empty()) {
             Some(value) => self.cluster.stored.copies(&self.key(id), value),
             None => Answer::NotRecorded,
+        }
+    }
+
+    /// What was tested, and which protocol of transactions it spoke.
+    pub fn system(&self) -> System<'a> {
+        System {
+            end_txn_version: self.around.end_txn_version,
+            transaction_version: self.around.transaction_version(),
+            ..self.history.system()
         }
     }
 

@@ -70,7 +70,10 @@ impl FaultTimeline {
                 None if is_client(history, i) => all.altered(i, history.op(i), outcome, value),
                 None => match Testimony::at(history.history, i) {
                     Some(Testimony::StoredLog(log)) => builder.stored_log(log),
-                    Some(Testimony::LateEnds { requests }) => builder.late_ends(requests),
+                    Some(Testimony::LateEnds { requests, version }) => {
+                        all.end_txn_version = all.end_txn_version.max(version);
+                        builder.late_ends(requests);
+                    }
                     other => all.witnessed.see(i, other),
                 },
             }

@@ -87,6 +87,8 @@ pub struct FaultTimeline {
     pub recreated: BTreeSet<String>,
     /// Their final ids, if the cluster reported them.
     pub new_ids: BTreeMap<String, String>,
+    /// The highest version of the EndTxn requests that the proxy saw.
+    pub(crate) end_txn_version: Option<i16>,
     /// The time of the last row.
     pub end: Option<i64>,
 }

@@ -7,12 +7,11 @@ use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::chain;
 use crate::context::Context;
 use crate::finding::diagram::{Mark, State};
-use crate::names;
-use crate::names::cause;
-use crate::words;
+use crate::{names, words};
 use perjury_model::cold::Order;
 use perjury_model::rows::says_transaction_ended;
 use perjury_model::values::{KeyId, Kind};
+use perjury_report::catalogue::causes;
 use std::collections::BTreeMap;
 
 /// How many topic-partitions of a torn transaction are drawn.
@@ -156,8 +155,10 @@ impl Drawing<'_, '_, '_> {
         let (ctx, case) = (self.sketch.ctx, self.case);
         let (lost, passed) = (case.stated.offset?, passing(ctx, case));
         let aborted = match case.cause {
-            Some(cause::MARKERS_DIFFER) => Some("abort marker"),
-            Some(cause::LATE_END_OF_TRANSACTION) => Some("abort marker, from a late request"),
+            Some(cause) if cause == causes::MARKERS_DIFFER => Some("abort marker"),
+            Some(cause) if cause == causes::LATE_END_OF_TRANSACTION => {
+                Some("abort marker, from a late request")
+            }
             _ => None,
         };
         for part in parts {
@@ -197,10 +198,13 @@ impl Drawing<'_, '_, '_> {
     fn aborted_read(&mut self) -> Option<()> {
         let (key, read) = (self.case.key, self.case.stated.breach?);
         match self.case.cause {
-            Some(cause::ABORTED_RECORDS_SERVED) if self.ended <= self.sketch.at(read) => {
+            Some(cause)
+                if cause == causes::ABORTED_RECORDS_SERVED
+                    && self.ended <= self.sketch.at(read) =>
+            {
                 self.marker(key, read, "abort marker", Mark::Plain);
             }
-            Some(cause::LATE_END_OF_TRANSACTION) => {
+            Some(cause) if cause == causes::LATE_END_OF_TRANSACTION => {
                 self.marker(key, read, "commit marker, from a late request", Mark::Damage);
             }
             _ => {}
@@ -227,7 +231,7 @@ impl Drawing<'_, '_, '_> {
     fn hanging(&mut self) -> Option<()> {
         let (key, stable) = (self.case.key, self.case.stated.offset?);
         let (first, last) = (self.case.stated.promise?, self.case.stated.breach?);
-        if self.case.cause == Some(cause::MARKER_MISSING) {
+        if self.case.cause == Some(causes::MARKER_MISSING) {
             self.marker(key, last, "gets no marker", Mark::Damage);
             self.sketch.newest()?.lost = true;
         }
