@@ -18,8 +18,6 @@ mod corrupt_record;
 pub(crate) mod cycles;
 mod deleted_record_read;
 pub(crate) mod dependencies;
-pub(crate) mod dependencies;
-pub(crate) mod dependencies;
 pub(crate) mod description;
 mod descriptor;
 mod diverged_replicas;
