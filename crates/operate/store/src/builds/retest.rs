@@ -4,6 +4,9 @@ use crate::record::RunRecord;
 use perjury_report::promise::{Promise, PromiseResult};
 use std::collections::BTreeSet;
 
+/// The promises whose occasions are faults.
+const OF_FAULTS: [Promise; 3] = [Promise::NoDuplicates, Promise::Recovery, Promise::RecoveryTime];
+
 /// The test of one finding, as the runs that showed it define it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Retest<'r> {
@@ -12,6 +15,8 @@ pub struct Retest<'r> {
     promises: BTreeSet<Promise>,
     /// The kinds of faults that took effect in all of those runs.
     faults: BTreeSet<&'r str>,
+    /// Whether a run has shown it without any fault.
+    needs_no_fault: bool,
 }
 
 impl<'r> Retest<'r> {
@@ -19,6 +24,7 @@ impl<'r> Retest<'r> {
     pub fn of(signature: &str, runs: impl IntoIterator<Item = &'r RunRecord>) -> Retest<'r> {
         let (mut anomalies, mut promises) = (BTreeSet::new(), BTreeSet::new());
         let mut common: Option<BTreeSet<&str>> = None;
+        let mut needs_no_fault = false;
         for run in runs {
             for found in run.findings.iter().filter(|one| one.signature == signature) {
                 anomalies.insert(found.anomaly.as_str());
@@ -30,9 +36,10 @@ impl<'r> Retest<'r> {
                 let faults =
                     common.get_or_insert_with(|| run.faults.iter().map(String::as_str).collect());
                 faults.retain(|kind| run.faults.contains(*kind));
+                needs_no_fault |= run.faults.is_empty();
             }
         }
-        Retest { anomalies, promises, faults: common.unwrap_or_default() }
+        Retest { anomalies, promises, faults: common.unwrap_or_default(), needs_no_fault }
     }
 
     /// Whether this run kept the promises that the finding broke, under the faults that had shown it.
