@@ -34,7 +34,7 @@ pub(crate) enum Between {
 
 /// Some of these.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Meanwhile(u8);
+pub struct Meanwhile(u8);
 
 impl Meanwhile {
     pub(crate) fn is_empty(self) -> bool {

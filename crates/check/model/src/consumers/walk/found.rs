@@ -22,7 +22,7 @@ pub struct Jump {
     /// The difference of the indices.
     pub delta: i64,
     /// The seeks and rebalances between the two.
-    pub(crate) meanwhile: Meanwhile,
+    pub meanwhile: Meanwhile,
     /// What explains it.
     pub excuse: Option<Excuse>,
 }
