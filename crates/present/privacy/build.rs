@@ -24,7 +24,7 @@ fn main() -> io::Result<()> {
     fs::write(out.join("vocabulary.txt"), Vec::from_iter(words).join("\n"))
 }
 
-/// Tests and comments are left out: their examples are made to look like users' data.
+/// Tests, comments and the examples of causes are left out: they are made to look like users' data.
 fn add(words: &mut BTreeSet<String>, path: &Path) -> io::Result<()> {
     if path.file_stem().is_some_and(|name| name == "tests") {
         return Ok(());
@@ -37,7 +37,13 @@ fn add(words: &mut BTreeSet<String>, path: &Path) -> io::Result<()> {
     }
     let source = fs::read_to_string(path)?.replace("\\n", " ").replace("\\t", " ");
     let code = source.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-    for line in code.lines().filter(|line| !line.trim_start().starts_with("//")) {
+    let mut is_example = false;
+    for line in code.lines().map(str::trim_start).filter(|line| !line.starts_with("//")) {
+        is_example =
+            line.starts_with("example: Example::") || (is_example && !line.starts_with("source: "));
+        if is_example {
+            continue;
+        }
         for token in tokens::tokens(line).map(|range| &line[range]) {
             words.extend(tokens::parts(token).map(str::to_lowercase));
             words.insert(tokens::canonical(token));
