@@ -106,11 +106,7 @@ pub(crate) fn print(
 /// Prints the long form of a report, which goes before its summary.
 pub(crate) fn explain(report: &Report, history: &History) -> Result<()> {
     let rule = "─".repeat(style::COLUMNS);
-    write(&format!(
-        "{}{}{rule}",
-        perjury_render::explain(report, history, perjury_checker::exercised),
-        render::figures(report)
-    ))
+    write(&format!("{}{}{rule}", perjury_render::explain(report, history), render::figures(report)))
 }
 
 /// Writes a text to stdout, so that no terminal or workflow takes any of it for a command.

@@ -96,7 +96,7 @@ export function headlineParts(headline: string): string[] {
     .split(" · ")
     .map((p) => p.trim())
     .filter((p) => p !== "");
-  const [lead, ...rest] = /^(invalid|valid|unknown)$/i.test(parts[0] ?? "") ? parts.slice(1) : parts;
+  const [lead, ...rest] = /^(invalid|valid(, with .*)?|unknown)$/i.test(parts[0] ?? "") ? parts.slice(1) : parts;
   return lead === undefined ? [] : [capital(lead), ...rest];
 }
 

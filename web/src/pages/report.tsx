@@ -18,6 +18,7 @@ import { Download } from "../components/download";
 import { Ledger } from "../components/ledger";
 import { Live } from "../components/live";
 import { Log } from "../components/log-view";
+import { Promises } from "../components/promises";
 import { Operations } from "../components/op-table";
 import { PreparingNote } from "../components/preparing";
 import { RunContext, type RunInfo } from "../components/run-context";
@@ -130,6 +131,13 @@ export function ReportPage({ id }: { id: string }) {
     report &&
       !isOfSequences &&
       (!isApplication || report.ledger) && { id: "anomalies", title: "Anomalies", body: <Anomalies report={report} /> },
+    report?.promises && {
+      id: "promises",
+      title: "Promises",
+      folded: true,
+      printed: true,
+      body: <Promises promises={report.promises} />,
+    },
     observed.length > 0 && {
       id: "observations",
       title: "Harmless observations",

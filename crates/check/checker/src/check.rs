@@ -15,7 +15,7 @@ use crate::judgement::answer::{self, Allowances};
 use crate::judgement::coverage::{self, CoverageCheck};
 use crate::judgement::explain::SummaryWriter;
 use crate::judgement::judge::{self, Findings};
-use crate::judgement::{Entries, Judge, conclude, confidence, goals, open, values};
+use crate::judgement::{Entries, Judge, conclude, confidence, goals, open, results, values};
 use crate::ledger::DamagedRecord;
 use crate::observations::{self, FaultTimeline, Recording};
 use crate::options::{Budgets, Model, Options};
@@ -113,7 +113,7 @@ fn run(history: &History, asked: &Options, extent: Extent<'_>, budget: &mut dyn 
         let found = draft.coverage.guarded("causes", || causes::find(ctx, &draft.report));
         causes::put(ctx, &mut draft.report, found.unwrap_or_default());
     }
-    draft.finish(&subject, fit.model, &asked.rules)
+    draft.finish(&subject, facts.as_ref(), fit.model, &asked.rules)
 }
 
 /// The report on an application, on two sides or on sequences of requests, if the history is of such.
@@ -405,7 +405,13 @@ impl Draft {
             .and_then(|ledger| confidence::state(&ledger.fates, kills, &clusters));
     }
 
-    fn finish(self, subject: &Subject<'_>, model: Model, rules: &Rules) -> Report {
+    fn finish(
+        self,
+        subject: &Subject<'_>,
+        facts: Option<&Context<'_>>,
+        model: Model,
+        rules: &Rules,
+    ) -> Report {
         let Draft { mut report, mut coverage, allowances, outage, .. } = self;
         let Subject { history, around, .. } = subject;
         report.findings.extend(causes::unexamined(&report));
@@ -419,9 +425,15 @@ impl Draft {
         }
         report.goals =
             coverage.guarded("goals", || goals::measure(history, &report)).unwrap_or_default();
+        let unbroken =
+            facts.map(|ctx| attempt(|| results::unbroken(ctx, &report, &allowances, &coverage)));
+        let unbroken = unbroken
+            .and_then(|all| coverage.noted("promises", all))
+            .unwrap_or_else(results::unchecked);
         conclude(
             report,
             coverage,
+            &unbroken,
             &SummaryWriter {
                 around,
                 rules,

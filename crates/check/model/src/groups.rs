@@ -129,6 +129,20 @@ impl Ownership {
         all
     }
 
+    /// How often a topic-partition passed from one member to another, in generations that are recorded.
+    #[must_use]
+    pub fn handovers(&self) -> usize {
+        let pairs =
+            self.owners.values().flat_map(BTreeMap::values).flat_map(|all| all.array_windows());
+        let pairs =
+            pairs.map(|pair: &[Owner; 2]| pair.map(|owner| &self.assignments[owner.assignment]));
+        pairs
+            .filter(|[old, new]| {
+                old.member != new.member && old.generation.and(new.generation).is_some()
+            })
+            .count()
+    }
+
     /// The last assignment of the claimed topic-partition to the claiming member.
     #[must_use]
     pub fn basis_of(&self, claim: Claim<'_>) -> Option<&Assignment> {

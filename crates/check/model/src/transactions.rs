@@ -177,6 +177,17 @@ impl Transactions {
             .map_or(Answer::NotRecorded, |one| Answer::Shown(LateRequest::Unanswered(one.row)))
     }
 
+    /// Whether an EndTxn request that a fault had held back arrived while its producer had a later transaction open.
+    #[must_use]
+    pub fn have_met_late_request(&self, model: &Model) -> bool {
+        self.all.iter().any(|own| {
+            let until = OpenUntil { row: own.row, time: own.ended };
+            [true, false]
+                .into_iter()
+                .any(|is_commit| self.delivery(model, own, is_commit, until).is_some())
+        })
+    }
+
     /// The row in which a fault released such a request.
     fn delivery(
         &self,

@@ -15,6 +15,7 @@ use perjury_report::catalogue::{self, Entry, Rules};
 use perjury_report::finding::{Finding, Link, Step as LinkStep};
 use perjury_report::harm::Harm;
 use perjury_report::party::{AtFault, Party};
+use perjury_report::promise::{Lack, Promise, PromiseResult, Results};
 use perjury_report::report::*;
 use perjury_report::words::{self, capital, counted};
 use serde_json::json;
@@ -44,6 +45,10 @@ struct Explored {
     sequences: u64,
     complete: u64,
     steps: u64,
+    /// The requests that the broker carried out, and whose answers the model could judge.
+    judged: u64,
+    /// Whether the broker accepted a write. Without a record, most answers are trivially right.
+    has_written: bool,
     differences: BTreeMap<String, u64>,
     /// Why the model could not follow a sequence to its end.
     given_up: BTreeMap<String, u64>,
@@ -70,7 +75,17 @@ impl Explored {
         self.sequences += 1;
         for Exchange { step, answer, .. } in &sequence.exchanges {
             self.steps += 1;
-            match step.apply(&mut model, answer) {
+            let judged = step.apply(&mut model, answer);
+            let is_served =
+                answer.error.is_none() && answer.parts().iter().any(|part| part.error.is_none());
+            if is_served
+                && step.api().is_some()
+                && matches!(judged, Ok(()) | Err(Departure::Difference(_)))
+            {
+                self.judged += 1;
+                self.has_written |= matches!(step.op, Op::Produce(_));
+            }
+            match judged {
                 Ok(()) => {}
                 Err(Departure::Difference(what)) => *self.differences.entry(what).or_default() += 1,
                 Err(Departure::Unknown(why)) => {
@@ -296,6 +311,7 @@ fn reasons(recording: &Recording, explored: &Explored) -> Vec<ReasonDetail> {
             let why = commonest.map_or("Give the run more time.".to_owned(), |(why, _)| format!("Most ended early because {why}."));
             ("workload-not-exercised", format!("Only {} ran to the end. {why}", counted(explored.complete, "sequence", "sequences")))
         }),
+        (!explored.has_written).then(|| ("workload-not-exercised", "The broker accepted no record.".to_owned())),
         (!recording.is_done).then(|| ("workload-not-exercised", "The search ended before its time was over.".to_owned())),
         explored.lasting.as_ref().map(|Rule { api, problem }| {
             ("not-confirmed", format!("In one sequence, {problem} in {api}, but not on fresh topics. That points to a race in the broker."))
@@ -311,6 +327,20 @@ fn reasons(recording: &Recording, explored: &Explored) -> Vec<ReasonDetail> {
     );
     details.dedup_by(|later, earlier| later.code == earlier.code);
     details
+}
+
+/// The result of a promise that no defect broke.
+fn unbroken(recording: &Recording, explored: &Explored, promise: Promise) -> PromiseResult {
+    if promise != Promise::CorrectAnswers {
+        return PromiseResult::not_tested(
+            Lack::NoOccasion,
+            "Sequences of raw requests do not test it.",
+        );
+    }
+    if !recording.crashes.is_empty() {
+        return PromiseResult::not_tested(Lack::Undecided, "A crash of a broker ended the search.");
+    }
+    PromiseResult::held(promise, explored.judged)
 }
 
 fn notes(explored: &Explored, defects: &[Defect<'_>]) -> Vec<String> {
@@ -385,17 +415,15 @@ pub fn check(history: &History, rules: &Rules, system: System<'_>) -> Option<Rep
         if report.findings.is_empty() { reasons(&recording, &explored) } else { Vec::new() };
     report.reasons = report.reason_details.iter().map(|one| one.code.clone()).collect();
     report.worst_first = report.by_severity().into_iter().map(|(name, _)| name.into()).collect();
-    let (verdict, said) = match (&report.findings[..], report.reason_details.first()) {
-        ([only], _) => (Verdict::Invalid, only.why.clone()),
-        ([first, ..], _) => {
-            (Verdict::Invalid, format!("{} defects · {}", report.findings.len(), first.why))
-        }
-        ([], Some(reason)) => (Verdict::Unknown, reason.message.clone()),
-        ([], None) => (Verdict::Valid, "every response followed Kafka's protocol".to_owned()),
+    report.conclude(&Results::new(|promise| unbroken(&recording, &explored, promise)), rules);
+    let said = match (&report.findings[..], report.reason_details.first()) {
+        ([only], _) => only.why.clone(),
+        ([first, ..], _) => format!("{} defects · {}", report.findings.len(), first.why),
+        ([], Some(reason)) => reason.message.clone(),
+        ([], None) => "every response followed Kafka's protocol".to_owned(),
     };
-    report.verdict = verdict;
-    report.headline =
-        format!("{} · {} · {tried}", verdict.as_str().to_uppercase(), said.trim_end_matches('.'));
+    let verdict = report.verdict.as_str().to_uppercase();
+    report.headline = format!("{verdict} · {} · {tried}", said.trim_end_matches('.'));
     Some(report)
 }
 

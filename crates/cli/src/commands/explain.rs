@@ -5,7 +5,7 @@ use crate::exit::usage;
 use crate::output;
 use crate::style::{COLUMNS, capital, printable, wrapped};
 use anyhow::Result;
-use perjury_checker::{GlossaryEntry, glossary, promises};
+use perjury_checker::{GlossaryEntry, glossary};
 use perjury_history::FaultType;
 use perjury_report::catalogue::published::Published;
 use perjury_report::catalogue::{self, brief};
@@ -82,7 +82,7 @@ fn all() -> Result<Vec<(&'static str, Vec<String>)>> {
     }
     for promise in Promise::ALL {
         let names = catalogue::all().map(|entry| entry.name);
-        let names = Vec::from_iter(names.filter(|name| promises(name).contains(&promise)));
+        let names = Vec::from_iter(names.filter(|name| promise.concerns(name)));
         let lead = format!("Promise of {}. {}", promise.name(), promise.meaning());
         all.push((promise.name(), vec![lead, format!("What breaks it: {}.", names.join(", "))]));
     }

@@ -125,7 +125,7 @@ fn summary(small: &Shrunk, whole: &History) -> String {
 fn text(small: &Shrunk, whole: &History, options: &Options, out: Option<&Path>) -> Result<String> {
     let report = judge(&small.history, options);
     let mut text = format!("{}\n\n", summary(small, whole));
-    text.push_str(&perjury_render::explain(&report, &small.history, perjury_checker::exercised));
+    text.push_str(&perjury_render::explain(&report, &small.history));
     match out {
         Some(out) => text.push_str(&format!("\nThe small history is in {}.\n", out.display())),
         None => text.push_str(&format!("\n{}", rows(&small.history)?)),

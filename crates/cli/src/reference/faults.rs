@@ -17,15 +17,16 @@ pub(super) fn page() -> String {
         .map(|(name, text)| [code(name), prose(text), needs(name.parse().ok()).to_owned()]);
     let workloads = Workload::ALL.map(Workload::describe);
     let workloads = workloads.map(|one| [code(one.name), prose(one.what), prose(one.needs)]);
-    let promises = Promise::ALL.map(|one| [one.name().to_owned(), prose(one.meaning())]);
+    let promises = Promise::ALL
+        .map(|one| [one.name().to_owned(), prose(one.meaning()), prose(one.occasion().1)]);
     let row = |(name, text): (String, &str)| [code(&name), prose(text)];
     format!(
         "## Faults\n\nThe column *needs* says what a fault requires. *Namespaces* means `--network namespaces`, which needs Linux, root, iproute2 and nftables. *The proxy* means `--network proxy`. [Clusters and faults](clusters-and-faults.md#faults) says how to aim and \
-         schedule faults.\n\n{}## Workloads\n\n{}## Promises\n\nThese are the rows of [an audit's scorecard](audit.md).\n\n{}\
+         schedule faults.\n\n{}## Workloads\n\n{}## Promises\n\nEach has [a result](verdicts.md#the-result-of-each-promise) in every report, and a row in [an audit's scorecard](audit.md).\n\n{}\
          ## Faults of applications\n\nA [crash point](applications.md#crash-points) has an action, a failure or both.\n\n{}{}",
         table(["fault", "what happens", "needs"], faults),
         table(["workload", "what clients do", "needs"], workloads),
-        table(["promise", "meaning"], promises),
+        table(["promise", "meaning", "occasions"], promises),
         table(["action", "what happens"], Action::described().map(row)),
         table(["failure", "what happens"], Failure::described().map(row)),
     )

@@ -80,7 +80,11 @@ pub(crate) fn of(report: &Report, next: &[Next], run: Option<&Path>) -> String {
     entries.extend(goals(&report.goals));
     entries.extend(notes(report));
     let below: usize = next.iter().copied().map(Next::rows).sum();
-    let mut fitted = layout::fit(entries, ROWS.saturating_sub(below + 1));
+    let rows = ROWS.saturating_sub(below + 1);
+    let mut fitted = layout::fit(entries, rows);
+    // What happened comes first, so the results of the promises get the rows that are left.
+    let spare = rows.saturating_sub(fitted.iter().map(Vec::len).sum());
+    fitted.extend(layout::fit(Vec::from_iter(promises(report).filter(|_| spare > 0)), spare));
     if fitted.len() + next.len() > 1 {
         fitted[0].push(String::new());
     }
@@ -202,6 +206,11 @@ fn fates(report: &Report, fates: &Fates) -> Entry {
         some(fates.undetermined, ", ", " undetermined"),
     );
     Entry::new("Ledger", PLAIN).with(&text, PLAIN).first()
+}
+
+fn promises(report: &Report) -> Option<Entry> {
+    let entry = Entry::new("Promises", PLAIN).with(&report.promises.in_brief(), PLAIN);
+    (!report.promises.is_unchecked()).then_some(entry)
 }
 
 /// An anomaly that is worth telling, with the finding that it heads.

@@ -125,6 +125,20 @@ fn a_second_violation_names_the_command_that_prints_its_remedy() {
 }
 
 #[test]
+fn the_results_of_the_promises_are_told_in_brief() {
+    let promises = json!({
+        "durability": {"result": "not-promised", "settings": ["acks=1"]},
+        "order": {"result": "kept", "occasions": {"count": 7, "what": "records"}},
+    });
+    let text = plain(&report("valid", json!({"promises": promises})));
+    assert!(
+        text.contains("Promises   Not promised: durability. Kept: order. 17 were not tested."),
+        "{text}"
+    );
+    assert!(!plain(&report("valid", json!({}))).contains("Promises"));
+}
+
+#[test]
 fn only_the_ledger_counts_lost_records() {
     let anomalies = json!({"lost-write": anomaly("Lost", "violation")});
     let findings = [finding("lost-write", "It was not replicated.", &[])];

@@ -398,7 +398,7 @@ pub struct Report {
     /// What each file was taken for; absent for a history that was recorded in the native format.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<perjury_history::printed::FileAccount>,
-    /// The result of each promise of a cluster; absent if the history is not about a cluster, or if nothing could be checked.
+    /// The result of each promise of a cluster; absent if the history is not about a cluster.
     #[serde(default, skip_serializing_if = "Results::is_unchecked")]
     #[schemars(with = "BTreeMap<String, crate::promise::PromiseResult>")]
     pub promises: Results,
@@ -496,6 +496,7 @@ impl Report {
     /// Adds a reason why the verdict cannot be *valid* that the history does not show, such as that its run was interrupted.
     pub fn add_reason(&mut self, code: &str, message: &str) {
         self.verdict = self.verdict.and(Verdict::Unknown);
+        self.promises = self.promises.despite(code);
         if !self.reasons.iter().any(|reason| reason == code) {
             self.reasons.insert(0, code.into());
             self.reason_details

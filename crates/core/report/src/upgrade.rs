@@ -1,10 +1,12 @@
 //! Gives the report of an earlier release the form of today's, so that nothing else has to know the old forms. A report is evidence,
 //! and bundles hold its hash, so this happens whenever one is read, and no file changes.
 
+use crate::catalogue::sequences;
 use crate::finding::diagram::{Diagram, Mark, Period, State};
 use crate::finding::{Finding, Span};
-use crate::phrases::places_of;
-use crate::report::{Anomaly, Counts};
+use crate::phrases::{configuration, places_of};
+use crate::promise::{Damage, Lack, Promise, PromiseResult, Results};
+use crate::report::{Anomaly, Counts, Judgement, Report};
 use crate::words::counted;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -22,8 +24,12 @@ const HEADLINE: [(&str, &str); 2] = [
 struct Glance {
     /// Present from 0.3.0 on.
     claims: Option<IgnoredAny>,
+    /// Present in newer reports on clusters.
+    promises: Option<IgnoredAny>,
     #[serde(default)]
     headline: String,
+    #[serde(default)]
+    model: String,
 }
 
 /// Reads a stored `report.json` of any release, as a [`Report`](crate::Report), as a part of one, or as plain JSON.
@@ -31,12 +37,17 @@ struct Glance {
 /// # Errors
 /// If it is not JSON, or not a `T`.
 pub fn read_stored<T: DeserializeOwned>(json: &[u8]) -> serde_json::Result<T> {
-    let Glance { claims, headline } = serde_json::from_slice(json)?;
-    if claims.is_some() && !HEADLINE.iter().any(|(old, _)| headline.contains(old)) {
+    let Glance { claims, promises, headline, model } = serde_json::from_slice(json)?;
+    let lacks_results = promises.is_none() && ["kafka", sequences::MODEL].contains(&&*model);
+    if claims.is_some() && !lacks_results && !HEADLINE.iter().any(|(old, _)| headline.contains(old))
+    {
         return serde_json::from_slice(json);
     }
     let mut report = Value::Object(serde_json::from_slice(json)?);
     upgrade(&mut report);
+    if lacks_results {
+        add_results(&mut report);
+    }
     serde_json::from_value(report)
 }
 
@@ -144,10 +155,49 @@ fn add_counts_as_note(report: &mut Value) {
     }
 }
 
+/// Earlier releases gave promises no results. Findings prove which were broken, and a ledger what became of the records.
+fn add_results(stored: &mut Value) {
+    let Ok(report) = serde_json::from_value::<Report>(stored.clone()) else { return };
+    if !(report.analyses.is_empty() && report.anomalies.is_empty()) {
+        let unbroken = Results::new(|promise| {
+            let why = "The release that wrote this report did not count its occasions.";
+            by_ledger(&report, promise).unwrap_or(PromiseResult::not_tested(Lack::NotCounted, why))
+        });
+        stored["promises"] = json!(Results::of(&report, &unbroken));
+    }
+}
+
+/// What the ledger and the contract of an earlier release prove of a promise that no finding broke.
+fn by_ledger(report: &Report, promise: Promise) -> Option<PromiseResult> {
+    let fates = report.ledger.as_ref()?.fates;
+    let (anomaly, allowed) = match promise {
+        Promise::Durability => ("lost-write", Damage { lost: fates.lost, ..Damage::default() }),
+        Promise::NoDuplicates => {
+            ("duplicate", Damage { duplicated: fates.duplicated, ..Damage::default() })
+        }
+        _ => return None,
+    };
+    let rule = report.contract.rules.iter().find(|rule| rule.anomaly == anomaly)?;
+    let is_whole = !report
+        .contract
+        .options
+        .iter()
+        .any(|option| option.starts_with("--only") || option.starts_with("--ignore"));
+    let is_legal = is_whole && report.violations().next().is_none();
+    if rule.judgement != Judgement::Violation || (is_legal && !allowed.is_empty()) {
+        let settings = vec![configuration(&report.contract.config)];
+        return Some(PromiseResult::NotPromised { settings, allowed });
+    }
+    // An earlier release did not say which promise an open case was about.
+    let is_decided = report.reasons.iter().all(|code| code.contains("fault"));
+    (promise == Promise::Durability && is_whole && is_decided && allowed.is_empty())
+        .then(|| PromiseResult::held(promise, fates.present))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Report;
+    use crate::ledger::{Fates, Ledger};
 
     /// As release 0.2.0 or an earlier one wrote it.
     fn read(anomalies: &Value, findings: &Value) -> Report {
@@ -206,6 +256,32 @@ mod tests {
         );
         let led = Period { from: 0, to: 3, state: State::Active, label: "leader, epoch 0".into() };
         assert_eq!(diagram.lanes[1].periods, [led]);
+    }
+
+    #[test]
+    fn promises_get_only_the_results_that_the_report_proves() {
+        let words = |judgement: &str, lost: u64, reasons: &[&str], anomalies: Value| {
+            let fates = Fates { acknowledged: 9, present: 9 - lost, lost, ..Fates::default() };
+            let rules = json!([{"anomaly": "lost-write", "judgement": judgement, "rule": ""}]);
+            let report = json!({
+                "schema": "perjury.report/1", "verdict": "valid", "model": "kafka", "claims": [], "reasons": reasons,
+                "ledger": Ledger { fates, partitions: Vec::new() }, "analyses": {"lost-write": "valid"},
+                "contract": {"name": "kafka", "config": {}, "rules": rules}, "anomalies": anomalies,
+            });
+            read_stored::<Report>(report.to_string().as_bytes()).unwrap().promises.in_brief()
+        };
+        let torn =
+            json!({"torn-transaction": {"count": 9, "violations": 9, "judgement": "violation"}});
+        assert_eq!(words("violation", 0, &[], json!({})), "Kept: durability. 18 were not tested.");
+        assert_eq!(words("violation", 0, &["claim-missing"], json!({})), "19 were not tested.");
+        assert_eq!(
+            words("allowed", 2, &[], json!({})),
+            "Not promised: durability. 18 were not tested."
+        );
+        assert_eq!(
+            words("violation", 2, &[], torn),
+            "Broken: atomic transactions. 18 were not tested."
+        );
     }
 
     #[test]

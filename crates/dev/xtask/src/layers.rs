@@ -33,10 +33,7 @@ const LAYERS: [(&str, &[&str]); 9] = [
     ("the rules", &["rules"]),
     ("the judgement", &["judgement"]),
     ("the causes", &["causes"]),
-    (
-        "the checks",
-        &["check", "exercised", "general", "guesses", "judged", "shrink", "specified", "stream"],
-    ),
+    ("the checks", &["check", "general", "guesses", "judged", "shrink", "specified", "stream"]),
 ];
 
 /// The modules that may list all faults: they describe a run, or measure the time around each fault. Others ask the model a question.

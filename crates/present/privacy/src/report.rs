@@ -2,6 +2,7 @@
 
 use crate::pseudonyms::is_public_text;
 use perjury_report::ledger::Ledger;
+use perjury_report::promise::{Breach, PromiseResult, Results};
 use perjury_report::report::{Anomaly, Example, ReasonDetail, Report};
 
 const WHY: &str = "The details are left out, because they quote the history's data. `perjury check --include-private` prints them.";
@@ -27,6 +28,7 @@ pub(crate) fn result_only(whole: &Report) -> Report {
     report.worst_first.clone_from(&whole.worst_first);
     report.contract.name.clone_from(&whole.contract.name);
     report.verdict = whole.verdict;
+    report.promises = Results::new(|promise| public(&whole.promises[promise]));
     let found = whole.worst_first.iter().chain(&whole.reasons).cloned().collect::<Vec<_>>();
     let verdict = whole.verdict.as_str().to_uppercase();
     report.headline = match found.as_slice() {
@@ -35,4 +37,15 @@ pub(crate) fn result_only(whole: &Report) -> Report {
     };
     report.notes.push(WHY.into());
     report
+}
+
+/// A signature may quote an error that a broker logged. All other text of a result is Perjury's own.
+fn public(result: &PromiseResult) -> PromiseResult {
+    let unsigned = |one: &Breach| Breach { finding: one.anomaly.clone(), ..one.clone() };
+    match result {
+        PromiseResult::Broken { by } => {
+            PromiseResult::Broken { by: by.iter().map(unsigned).collect() }
+        }
+        other => other.clone(),
+    }
 }

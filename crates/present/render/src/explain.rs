@@ -6,6 +6,7 @@ use super::{Named, answer, claims, folded, inert, judged, plain};
 use perjury_history::{Event, F, History, Kind, Mop, Payload, PolledKey, Process};
 use perjury_report::catalogue::{self, Entry};
 use perjury_report::phrases::legal_if;
+use perjury_report::promise::{Lack, PromiseResult};
 use perjury_report::report::{Anomaly, Example, Judgement, Report, Verdict};
 use perjury_report::words;
 use serde_json::Value;
@@ -22,12 +23,7 @@ const RECORDS_MAX: usize = 4;
 const WIDTH: usize = 110;
 
 /// The whole explanation, as plain text that ends with a newline. `history` must be the one that the report is about.
-/// `tried` names the anomalies that it could have shown; `perjury_checker::exercised` knows them. That takes another pass over the history, so it is called only if needed.
-pub fn explain<'r>(
-    report: &'r Report,
-    history: &History,
-    tried: impl FnOnce(&'r Report, &History) -> Vec<&'r str>,
-) -> String {
+pub fn explain(report: &Report, history: &History) -> String {
     let mut out = String::new();
     para(&mut out, "", &plain(&report.headline));
     out.push('\n');
@@ -40,15 +36,11 @@ pub fn explain<'r>(
         para(&mut out, "", &plain(&sentence.text));
     }
     match report.verdict {
-        Verdict::Invalid => {}
-        Verdict::Valid
-            if report.is_of_application() || report.is_of_sides() || report.is_of_sequences() => {}
-        Verdict::Valid if report.contract.models.is_empty() => {
-            kept(&mut out, report, &tried(report, history))
-        }
-        Verdict::Valid => kept(&mut out, report, &[]),
+        Verdict::Valid if !report.contract.models.is_empty() => checked_models(&mut out, report),
+        Verdict::Valid | Verdict::Invalid => {}
         Verdict::Unknown => missing(&mut out, report),
     }
+    promises(&mut out, report);
     if report.is_of_sequences() {
         sequences(&mut out, report);
         return inert(&out);
@@ -265,37 +257,47 @@ fn legal(out: &mut String, heading: &str, all: Vec<Named<'_>>) {
     }
 }
 
-/// What was checked, and why none of it is a violation.
-fn kept(out: &mut String, report: &Report, tried: &[&str]) {
-    let names: Vec<&String> = report.analyses.keys().collect();
+/// What was checked of a history that is not Kafka's.
+fn checked_models(out: &mut String, report: &Report) {
+    let names = words::list(&Vec::from_iter(report.analyses.keys()));
+    let models = words::list(&report.contract.models);
     out.push_str("\nNo broken promise was found. What was checked:\n");
-    if report.contract.models.is_empty() {
-        for (what, found) in checked(report, tried) {
-            para(out, "  ", &format!("- {what}: {found}"));
-        }
-    } else {
-        let models = words::list(&report.contract.models);
-        para(out, "  ", &format!("- every operation, against {models} ({}).", words::list(&names)));
-    }
-    if let Some(confidence) = &report.confidence {
-        para(out, "", &format!("Confidence: {}.", plain(&confidence.statement)));
-    }
+    para(out, "  ", &format!("- every operation, against {models} ({names})."));
 }
 
-/// The promises that were checked against the history, each with the anomalies that would have broken it.
-fn checked(report: &Report, tried: &[&str]) -> Vec<(String, String)> {
-    let mut by_promise: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for rule in report.contract.rules.iter().filter(|r| r.judgement == Judgement::Violation) {
-        let Some(entry) = catalogue::entry(&rule.anomaly) else { continue };
-        if tried.contains(&entry.name) {
-            by_promise.entry(entry.clause.promise()).or_default().push(entry.name);
-        }
+/// The result of each promise with its grounds. Those that were not tested for the same reason are told together.
+fn promises(out: &mut String, report: &Report) {
+    if report.promises.is_unchecked() {
+        return;
     }
-    let looked = |names: Vec<&str>| format!("no {}.", words::list(&names).replace(" and ", " or "));
-    by_promise
-        .into_iter()
-        .map(|(promise, names)| (words::capital(promise), looked(names)))
-        .collect()
+    out.push_str("\nPromises:\n");
+    let mut untested: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (promise, result) in report.promises.iter() {
+        let why = match result {
+            PromiseResult::NotTested { lack: Lack::NoOccasion, .. } => {
+                "The history has no occasion to break them."
+            }
+            PromiseResult::NotTested { why, .. } => why,
+            _ => {
+                let name = words::capital(promise.name());
+                para(
+                    out,
+                    "  ",
+                    &plain(&format!("- {name}: {}. {}", result.word(), result.grounds())),
+                );
+                continue;
+            }
+        };
+        untested.entry(why).or_default().push(promise.name());
+    }
+    for (why, names) in untested {
+        para(out, "  ", &plain(&format!("- Not tested: {}. {why}", names.join(", "))));
+    }
+    if let Some(confidence) =
+        report.confidence.as_ref().filter(|_| report.verdict == Verdict::Valid)
+    {
+        para(out, "", &format!("Confidence: {}.", plain(&confidence.statement)));
+    }
 }
 
 fn missing(out: &mut String, report: &Report) {

@@ -28,6 +28,10 @@ pub fn text(report: &Report) -> String {
     for (i, sentence) in report.story.iter().enumerate() {
         line(&mut out, &format!("  {}. {}", i + 1, plain(&sentence.text)));
     }
+    if !report.promises.is_unchecked() {
+        line(&mut out, "");
+        line(&mut out, &format!("Promises. {}", report.promises.in_brief()));
+    }
     findings(&mut out, report);
     anomalies(&mut out, report);
     out.push_str(&figures(report));

@@ -505,7 +505,8 @@ fn settings(report: &Report, origin: &Origin, setup: &Setup) -> Rows {
         ("client", of_client.then(|| origin.client.join(", "))),
         ("versions", Some(origin.versions_line()).filter(|versions| !versions.is_empty())),
         ("run", Some(done)),
-        ("verdict", Some(report.verdict.to_string())),
+        ("verdict", Some(report.verdict_in_words().to_owned())),
+        ("promises", (!report.promises.is_unchecked()).then(|| report.promises.in_brief())),
         // Perjury's own recorder vouches for all of them.
         ("claims", claims::holding(report).filter(|_| origin.seed.is_none())),
         ("not known", not_known(report)),

@@ -13,6 +13,7 @@ use crate::report::{Judgement, Report};
 use crate::words;
 use perjury_history::Acks;
 use perjury_report::harm::{self, Harm};
+use perjury_report::promise::{Damage, Promise, PromiseResult};
 use std::collections::BTreeSet;
 
 /// A setting under which Kafka may lose or duplicate records.
@@ -89,6 +90,25 @@ impl Weakness {
     }
 }
 
+/// The settings of a history that withdraw a promise, whether or not they allowed any damage.
+pub(super) fn weak_settings(ctx: &Context<'_>, promise: Promise) -> Vec<String> {
+    use Promise::{AtomicTransactions, CommittedOffsets, Compaction, Deletion, Durability};
+    use Promise::{ExactlyOnce, NoDuplicates, Offsets, ShareDelivery};
+    let promises = ctx.promises.under(ctx.promises.worst_faults());
+    let own = match promise {
+        Durability | Compaction => {
+            Weakness::of_acks(promises.config.acks).filter(|_| !promises.asks_for_all)
+        }
+        NoDuplicates => {
+            (!promises.is_idempotent() && !promises.sends_once()).then_some(Weakness::NoIdempotence)
+        }
+        AtomicTransactions | CommittedOffsets | Offsets | ExactlyOnce | Deletion
+        | ShareDelivery => None,
+        _ => return Vec::new(),
+    };
+    own.into_iter().chain(Weakness::of_logs(&promises)).map(Weakness::subject).collect()
+}
+
 /// How many damaged records of one kind the configuration allows, and by which settings.
 #[derive(Debug, Clone, Default)]
 struct Allowance {
@@ -162,6 +182,22 @@ impl Allowances {
         let twice = (fates.duplicated > 0)
             .then(|| duplicated(fates) + &self.duplicated.clause(fates.duplicated, false));
         lost.into_iter().chain(twice).collect()
+    }
+
+    /// The settings that allowed damage to a promise, and that damage.
+    pub(super) fn of(&self, promise: Promise) -> Option<(Vec<String>, Damage)> {
+        let (own, damage) = match promise {
+            Promise::Durability => {
+                (&self.lost, Damage { lost: self.lost.records, ..Damage::default() })
+            }
+            Promise::NoDuplicates => (
+                &self.duplicated,
+                Damage { duplicated: self.duplicated.records, ..Damage::default() },
+            ),
+            _ => return None,
+        };
+        (own.records > 0)
+            .then(|| (own.by.iter().map(|weakness| weakness.subject()).collect(), damage))
     }
 
     fn remedy(&self) -> Option<String> {
@@ -245,13 +281,9 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
     if harm.records_hidden > 0 {
         said.push("Records treated as aborted count as lost, because consumers skip them.".into());
     }
-    if is_intact {
-        said.push(match (undetermined, acknowledged) {
-            (0, 1) => "The one acknowledged record was neither lost nor duplicated.".into(),
-            (0, _) => format!("None of the {all} was lost or duplicated."),
-            _ => format!("No loss or duplicate was found among {all}."),
-        });
-    }
+    let copies = copies_beyond_ledger(report).filter(|_| duplicated == 0);
+    said.extend(is_intact.then(|| intact(report, fates, copies.is_some())).flatten());
+    said.extend(copies);
     if removed > 0 {
         let removed = words::counted(removed, "record was", "records were");
         said.push(format!(
@@ -268,6 +300,35 @@ fn records(report: &Report, fates: &Fates, allowed: &Allowances) -> Vec<String> 
         );
     }
     said
+}
+
+/// The duplicates that the result of their promise has. A ledger counts only acknowledged records that its last read found twice.
+fn copies_beyond_ledger(report: &Report) -> Option<String> {
+    let cases = match &report.promises[Promise::NoDuplicates] {
+        PromiseResult::NotPromised { allowed, .. } => {
+            allowed.cases.get(names::DUPLICATE).copied()?
+        }
+        _ => report.anomalies.get(names::DUPLICATE)?.violations,
+    };
+    let records = words::counted(cases, "record was", "records were");
+    (cases > 0).then(|| {
+        format!("{records} seen at several offsets. The ledger counts only acknowledged records whose copies were read back.")
+    })
+}
+
+/// What can be said for a ledger without damage. Violations may show damage to the records that it leaves undetermined.
+fn intact(report: &Report, fates: &Fates, has_copies: bool) -> Option<String> {
+    let all = words::counted(fates.acknowledged, "acknowledged record", "acknowledged records");
+    let may_be_lost = report.violations().any(|(name, _)| OF_LOSS.contains(&name));
+    Some(match (fates.undetermined, fates.acknowledged, has_copies) {
+        (0, 1, false) => "The one acknowledged record was neither lost nor duplicated.".into(),
+        (0, 1, true) => "The one acknowledged record was not lost.".into(),
+        (0, _, false) => format!("None of the {all} was lost or duplicated."),
+        (0, _, true) => format!("None of the {all} was lost."),
+        _ if may_be_lost => return None,
+        (.., false) => format!("No loss or duplicate was found among {all}."),
+        (.., true) => format!("No loss was found among {all}."),
+    })
 }
 
 /// That consumers had received lost records, if they had.

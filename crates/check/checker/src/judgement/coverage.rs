@@ -53,6 +53,8 @@ pub(crate) struct CoverageCheck {
     pub(crate) time_reversed: bool,
     /// What the history does not say, and the verdict waits for.
     pub(crate) needs: BTreeSet<Need>,
+    /// The anomalies that may have happened although none is proved, each with a sentence that says why that is open.
+    pub(crate) undecided: BTreeMap<&'static str, String>,
 }
 
 impl CoverageCheck {
@@ -66,6 +68,11 @@ impl CoverageCheck {
     /// Runs `work` as an [`attempt`] whose result is [noted](Self::noted).
     pub(crate) fn guarded<T>(&mut self, what: &str, work: impl FnOnce() -> T) -> Option<T> {
         self.noted(what, attempt(work))
+    }
+
+    /// Notes that an anomaly could not be decided, so that its promise was not tested.
+    pub(crate) fn undecided(&mut self, anomaly: &'static str, why: impl Into<String>) {
+        self.undecided.entry(anomaly).or_insert_with(|| why.into());
     }
 
     /// Adds a reason, once for each code.

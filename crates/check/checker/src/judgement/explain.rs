@@ -128,7 +128,7 @@ impl SummaryWriter<'_> {
     }
 
     fn valid_headline(&self, report: &Report) -> String {
-        let mut parts = vec!["VALID".to_owned()];
+        let mut parts = vec![report.verdict_in_words().to_uppercase()];
         if let Some(note) = self.rules.note() {
             let note = note.trim_start_matches("As requested, ").trim_end_matches('.');
             parts.push(note.to_owned());

@@ -12,7 +12,7 @@ use crate::options::Contract;
 use crate::par::{self, locked};
 use crate::report::Judgement::{Unspecified, Violation};
 use crate::rules::cases::{Cases, Grounds};
-use crate::rules::{Contents, RULES, Rule, impossible_answer};
+use crate::rules::{RULES, Rule, impossible_answer};
 use perjury_history::{Claim, KeyId};
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
@@ -137,16 +137,7 @@ pub(crate) fn sorted(
 
 /// Whether the specification is to be asked about the topic-partitions in which the rules find nothing.
 fn asks_specification(ctx: &Context<'_>) -> bool {
-    executions::is_asked(ctx.options) && is_exercised(ctx, &impossible_answer::RULE)
-}
-
-fn is_exercised(ctx: &Context<'_>, rule: &Rule) -> bool {
-    (rule.is_exercised)(&Contents {
-        history: ctx.history,
-        observed: ctx.observed(),
-        config: &ctx.promises.config,
-        around: ctx.around,
-    })
+    executions::is_asked(ctx.options) && !ctx.history.is_printed()
 }
 
 /// The rules that run. An anomaly that the options leave out must not come back as an impossible answer, so its rule may be among them.

@@ -52,6 +52,11 @@ pub(super) fn ask(ctx: &Context<'_>, rule: &Rule, found: &Found, coverage: &mut 
             None => question(rule.entry, need, cases),
         };
         coverage.waits_for(need, message);
+        let cases = words::counted(cases, "case", "cases");
+        coverage.undecided(
+            rule.entry.name,
+            format!("{cases} of {} cannot be decided.", rule.entry.name),
+        );
     }
 }
 

@@ -8,11 +8,13 @@ use super::{answer, open};
 use crate::catalogue;
 use crate::facts::Context;
 use crate::facts::executions::Unsearched;
+use crate::options::Model;
 use crate::report::{Anomaly, Judgement, Report, RuleReport, Verdict};
 use crate::rules::cycles::Cycles;
 use crate::rules::{Rule, impossible_answer};
 use crate::{names, words};
 use perjury_history::KeyId;
+use perjury_report::promise::Results;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Puts judged cases into a report.
@@ -129,6 +131,10 @@ impl Entries<'_> {
             ids.extend(all.iter().filter(|(own, _)| *own == why).map(|(_, id)| *id));
             let names = Vec::from_iter(ids.into_iter().map(|id| self.ctx.key(id)));
             let note = format!("Only the rules checked {}: {text}.", words::list_some(&names, 8));
+            if !names.is_empty() && why != Unsearched::Unspecified {
+                let why = "The search for an execution of Kafka left a topic-partition undecided.";
+                self.coverage.undecided(impossible_answer::RULE.entry.name, why);
+            }
             self.coverage.notes.extend((!names.is_empty()).then_some(note));
         }
     }
@@ -145,18 +151,23 @@ fn together(listed: &[Listed]) -> (Judgement, String) {
     )
 }
 
-/// Draws the conclusion and writes headline and story.
+/// Draws the conclusion and writes headline and story. `unbroken` is what `results::unbroken` says of a Kafka history.
 pub(crate) fn conclude(
     mut report: Report,
     gate: CoverageCheck,
+    unbroken: &Results,
     writer: &SummaryWriter<'_>,
 ) -> Report {
     report.coverage = gate.coverage;
     report.notes.extend(gate.notes);
     report.reasons = gate.reasons.iter().map(|r| r.code.clone()).collect();
     report.reason_details = gate.reasons;
-    let missing = if report.reasons.is_empty() { Verdict::Valid } else { Verdict::Unknown };
-    report.verdict = report.analyses.values().fold(missing, |all, one| all.and(*one));
+    if report.model == Model::Kafka.as_str() {
+        report.conclude(unbroken, writer.rules);
+    } else {
+        let missing = if report.reasons.is_empty() { Verdict::Valid } else { Verdict::Unknown };
+        report.verdict = report.analyses.values().fold(missing, |all, one| all.and(*one));
+    }
     report.worst_first = report.by_severity().into_iter().map(|(n, _)| n.to_owned()).collect();
     mark_harmless(&mut report);
     report.answer = answer::write(&report, writer.outage.clone(), writer.allowances);

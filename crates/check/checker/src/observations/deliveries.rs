@@ -71,13 +71,6 @@ fn field<'h>(history: &'h Recording<'_>, row: usize, name: &str) -> &'h Value {
 }
 
 impl Deliveries {
-    /// Whether a commit of an acceptance or a rejection ended without confirming it.
-    pub(crate) fn has_failed_acknowledgement(&self) -> bool {
-        let all = self.partitions.values().flat_map(|one| one.records.values().flatten());
-        all.filter_map(Delivery::settling)
-            .any(|one| one.ended.is_some() && one.reply != Reply::Confirmed)
-    }
-
     pub(super) fn read(history: &Recording<'_>) -> Deliveries {
         let (mut all, mut bounds) = (Deliveries::default(), Bounds::default());
         if !history.has_deliveries() {

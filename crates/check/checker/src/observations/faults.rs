@@ -4,6 +4,7 @@ use super::foreign::{elects_unclean, foreign_fault, nature};
 use super::{Op, Recorder, Recording, is_client, writes_count};
 use perjury_history::note::{FinalReads, Observation, RunNote, RunPhase, Setting};
 use perjury_history::recovery::Recovery;
+use perjury_history::tiers::RemoteOffsets;
 use perjury_history::witness::Testimony;
 use perjury_history::{Claim, Kind, MopRef, Note, OpError, Process};
 use perjury_model::{Builder, Model, Recorded};
@@ -78,6 +79,8 @@ pub(crate) struct FaultTimeline {
     pub(crate) witnessed: super::witness::Witnessed,
     /// What the recorder saw once all faults were healed, with its rows.
     pub(crate) recoveries: Vec<(usize, Recovery)>,
+    /// The records that were only in remote storage when the final read began.
+    pub(crate) remote: RemoteOffsets,
     /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
     pub(super) deleted: BTreeMap<String, Option<usize>>,
     pub(super) successors: BTreeMap<String, super::topics::Successor>,
@@ -195,6 +198,7 @@ impl FaultTimeline {
             Observation::Beginnings { offsets } => self.beginnings.push((row, offsets)),
             Observation::TopicRecreated { topic, id } => self.got_new_id(topic, id),
             Observation::Recovery(recovery) => self.recoveries.push((row, recovery)),
+            Observation::RemoteOffsets(remote) => self.remote = remote,
             other => self.watched.see(row, other),
         }
     }
@@ -269,12 +273,5 @@ impl FaultTimeline {
             ended.saturating_sub(began).max(0)
         });
         to.saturating_sub(from).saturating_sub(asleep.sum())
-    }
-}
-
-impl Recording<'_> {
-    /// Whether its clients tried to show that they work again after the last fault.
-    pub(crate) fn shows_recovery(&self) -> bool {
-        self.other_rows().filter_map(|row| Recovery::at(self, row)).any(|one| !one.is_blocked)
     }
 }

@@ -110,9 +110,9 @@ impl Recording<'_> {
         self.has(|f| f.as_str() == perjury_history::watch::TOPIC_LOST)
     }
 
-    /// Whether its recorder started the brokers, and so saw how each of them ended.
-    pub(crate) fn has_broker_processes(&self) -> bool {
-        !self.is_watch() && self.has(|f| f.as_str() == "node-started")
+    /// How many processes of brokers its recorder started. It saw how each of them ended.
+    pub(crate) fn broker_processes(&self) -> usize {
+        self.rows_of(|f| !self.is_watch() && f.as_str() == "node-started").count()
     }
 
     /// The name and the version of the library that Perjury tested through a driver.

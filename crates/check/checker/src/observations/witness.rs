@@ -18,8 +18,8 @@ pub(crate) struct Witnessed {
     pub(crate) refusals: Vec<(usize, Mismatch)>,
     /// The mismatches in topic-partitions about which a broker sent invalid responses. They say nothing against the client.
     pub(crate) misled: Vec<Mismatch>,
-    /// Whether any response was checked against the protocol.
-    pub(crate) has_checked_responses: bool,
+    /// How many responses were checked against the protocol.
+    pub(crate) checked_responses: u64,
     /// The responses that break the protocol, in the order of their rows.
     pub(crate) invalid_responses: Vec<RecordedResponse>,
     /// The responses that are odd, but do no harm.
@@ -96,9 +96,7 @@ impl Witnessed {
             Some(Testimony::Compared { results, missed }) => {
                 self.is_complete = results > 0 && missed == 0
             }
-            Some(Testimony::ResponsesChecked { responses }) => {
-                self.has_checked_responses = responses > 0
-            }
+            Some(Testimony::ResponsesChecked { responses }) => self.checked_responses = responses,
             Some(Testimony::InvalidResponse(response)) if response.defect.is_harmless() => {
                 self.odd_responses.push(response)
             }

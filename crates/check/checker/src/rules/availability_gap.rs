@@ -5,7 +5,7 @@
 //! From the outages of all topic-partitions (see `facts::outages`): the longest around each fault, and the longest of all.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -19,7 +19,6 @@ use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::AVAILABILITY_GAP,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -28,7 +27,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -4,7 +4,7 @@
 //! # How it is found
 //! From the exits of the processes that Perjury started (see `perjury_model::brokers`). In a watch, restarts are the operator's own.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -14,7 +14,6 @@ use perjury_model::brokers::Crash;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::BROKER_CRASH,
-    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -23,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::LoggedError],
-    is_exercised: |has| has.history.has_broker_processes(),
     definite: None,
 };
 

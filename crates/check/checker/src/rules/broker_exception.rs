@@ -4,7 +4,7 @@
 //! # How it is found
 //! From the stack traces in the history (see `perjury_model::brokers`). Each class and place is a finding of its own.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::report::Owner;
@@ -13,7 +13,6 @@ use std::collections::BTreeSet;
 
 pub(crate) const RULE: Rule = Rule {
     entry: &brokers::BROKER_EXCEPTION,
-    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -22,7 +21,6 @@ pub(crate) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

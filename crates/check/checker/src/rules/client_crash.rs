@@ -5,14 +5,13 @@
 //! From the last output of the driver, or from the thread in which librdkafka got a signal (see `observations::witness`). A process
 //! that ends in any other way leaves the run unknown.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Since, Tally};
 use crate::catalogue::clients;
 use crate::facts::Context;
 use perjury_report::catalogue::published::LIBRDKAFKA;
 
 pub(super) const RULE: Rule = Rule {
     entry: &clients::CLIENT_CRASH,
-    promises: &[Promise::Recovery],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -21,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |has| has.history.driven_library().is_some(),
     definite: None,
 };
 

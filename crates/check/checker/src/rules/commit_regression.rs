@@ -11,9 +11,7 @@
 //!
 //! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -25,7 +23,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::COMMIT_REGRESSION,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -40,7 +37,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
     provers: &[Prover::OffsetsOverwritten, Prover::CommitBehind, Prover::CoordinatorLog],
-    is_exercised: |has| !has.observed.committed.is_empty(),
     definite: None,
 };
 

@@ -4,14 +4,13 @@
 //! # How it is found
 //! The reader of printed files looks each offset up, once it knows which part of a dump may be stale. One case for each printed record.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use perjury_history::printed::{HiddenRead, Remark};
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::CONTROL_RECORD_READ,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Values],
     clock: Clock::None,
@@ -20,7 +19,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |has| has.has_batch(|batch| batch.control),
     definite: None,
 };
 

@@ -8,8 +8,7 @@
 //! same encoding.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -22,7 +21,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::CORRUPT_RECORD,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Values],
     clock: Clock::None,
@@ -31,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Corruption],
-    is_exercised: |_| true,
     definite: Some(&[Definite::OwnValue]),
 };
 

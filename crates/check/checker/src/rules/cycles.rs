@@ -13,7 +13,7 @@
 //!
 //! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Since, Tally};
 use crate::catalogue::{self, Clause, Entry};
 use crate::facts::Context;
 use crate::facts::dependencies;
@@ -28,11 +28,6 @@ use std::collections::BTreeMap;
 pub(super) fn rule(entry: &'static Entry) -> Rule {
     Rule {
         entry,
-        promises: if entry.clause == Clause::RealTimeOrder {
-            &[Promise::Order]
-        } else {
-            &[Promise::Isolation]
-        },
         // The cases of all classes come from `search`, which needs a budget.
         detect: |_| Cases::default(),
         premises: match entry.clause {
@@ -50,7 +45,6 @@ pub(super) fn rule(entry: &'static Entry) -> Rule {
         confirmation: Confirmation::None,
         damage: Damage::Other,
         provers: &[],
-        is_exercised: |_| true,
         definite: None,
     }
 }

@@ -12,9 +12,7 @@
 //! `list-offsets` response, or if a follower that was cut off may have served the poll. There is no former leader where the history
 //! shows all leaders and faults, and none of them can have deposed one.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -28,7 +26,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::DELETED_RECORD_READ,
-    promises: &[Promise::Deletion],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -37,7 +34,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Deletion],
-    is_exercised: |has| !has.observed.deletions.is_empty(),
     definite: None,
 };
 

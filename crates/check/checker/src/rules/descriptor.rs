@@ -6,18 +6,14 @@ use crate::facts::Context;
 use crate::facts::premises::Premise;
 use crate::facts::reach::Damage;
 use crate::facts::terms::Since;
-use crate::observations::{Observed, Recording};
-use perjury_history::printed::{Batch, Remark};
-use perjury_history::{Claim, Configuration};
-use perjury_report::promise::Promise;
+use crate::observations::Recording;
+use perjury_history::Claim;
 
 /// The rule of one anomaly.
 #[derive(Clone, Copy)]
 pub(crate) struct Rule {
     /// Its name, its clause of the contract and its texts.
     pub(crate) entry: &'static Entry,
-    /// The promise that a violation breaks. Of several, it is the first that the workload tries, or else the last.
-    pub(crate) promises: &'static [Promise],
     pub(crate) detect: for<'c> fn(&'c Context<'c>) -> Cases<'c>,
     /// What the history has to show in full. Otherwise its cases are open.
     pub(crate) premises: &'static [Premise],
@@ -29,8 +25,6 @@ pub(crate) struct Rule {
     pub(crate) damage: Damage,
     /// What may prove the cause of a case, in the order in which they are asked.
     pub(crate) provers: &'static [Prover],
-    /// Whether a history holds anything that the anomaly could show in.
-    pub(crate) is_exercised: fn(&Contents<'_>) -> bool,
     /// What makes a violation definite while the history is still being written, if anything does.
     pub(crate) definite: Option<&'static [Definite]>,
 }
@@ -89,30 +83,6 @@ pub(crate) enum Confirmation {
     Specification,
     /// Only such a case does.
     SpecificationIf(fn(&Context<'_>, &Case<'_>) -> bool),
-}
-
-/// What a history holds.
-pub(crate) struct Contents<'a> {
-    pub(crate) history: &'a Recording<'a>,
-    pub(crate) observed: &'a Observed,
-    pub(crate) config: &'a Configuration,
-    pub(crate) around: &'a crate::observations::FaultTimeline,
-}
-
-impl Contents<'_> {
-    pub(super) fn has_batch(&self, is_it: fn(&Batch) -> bool) -> bool {
-        self.history.printed.dumps.iter().flatten().any(|(_, batch)| is_it(batch))
-    }
-
-    pub(super) fn has_share_poll(&self) -> bool {
-        self.history.has_deliveries()
-            || self
-                .history
-                .printed
-                .remarks
-                .iter()
-                .any(|(_, remark)| matches!(remark, Remark::SharePoll(_)))
-    }
 }
 
 /// What must hold for a violation on a live window to be one of the whole history.

@@ -5,7 +5,7 @@
 //! By the states of each record (`perjury_spec::share`): one case for each delivery that returns before the member with the previous one
 //! has begun to acknowledge it, and so soon that neither a lock nor a request can have timed out.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Since, Tally};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -13,7 +13,6 @@ use perjury_spec::share::Breach;
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::DOUBLE_ACQUISITION,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Polls, Premise::Logs],
     clock: Clock::None,
@@ -22,7 +21,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |has| has.has_share_poll(),
     definite: None,
 };
 

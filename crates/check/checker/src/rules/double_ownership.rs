@@ -9,9 +9,7 @@
 //! is when the group reassigns its partitions. So a second kind of case, one for each such assignment, is a poll by the former owner that
 //! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::expiry::was_removed;
@@ -21,7 +19,6 @@ use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::DOUBLE_OWNERSHIP,
-    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::None,
@@ -30,9 +27,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Rebalance, Prover::CoordinatorLog],
-    is_exercised: |has| {
-        has.observed.ownership.assignments().iter().any(|one| one.generation.is_some())
-    },
     definite: None,
 };
 

@@ -14,9 +14,7 @@
 //! The last stable offset also stays below every record of an open transaction. So a value that was read before the commit of a
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::log;
 use crate::cold::Order;
 use crate::facts::Context;
@@ -31,7 +29,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::EARLY_READ,
-    promises: &[Promise::Isolation, Promise::Durability],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::Operations,
@@ -40,7 +37,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Markers, Prover::Rollback, Prover::CoordinatorLog],
-    is_exercised: |_| true,
     definite: None,
 };
 

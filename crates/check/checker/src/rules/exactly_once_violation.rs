@@ -19,8 +19,8 @@
 //! - *Committed without its outputs*: see `missing_outputs`.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-    Unit, digest, missing_outputs,
+    About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally, Unit,
+    digest, missing_outputs,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -35,7 +35,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::EXACTLY_ONCE_VIOLATION,
-    promises: &[Promise::ExactlyOnce],
     detect,
     premises: &[
         Premise::Commits,
@@ -57,7 +56,6 @@ pub(super) const RULE: Rule = Rule {
         Prover::CoordinatorLog,
         Prover::Fetch,
     ],
-    is_exercised: |has| !has.observed.derived.is_empty(),
     definite: None,
 };
 

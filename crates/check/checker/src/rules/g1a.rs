@@ -9,8 +9,8 @@
 //! is at more offsets than they can explain. A tombstone is a case only at the offset that a failed operation got for it.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally, Unit, digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, Tally,
+    Unit, digest,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -26,7 +26,6 @@ use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::G1A,
-    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,
@@ -35,7 +34,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Exposed,
     provers: &[Prover::MissedMarker, Prover::Markers, Prover::CoordinatorLog],
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

@@ -15,9 +15,7 @@
 //!
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally, Unit, digest,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Since, Tally, Unit, digest};
 use crate::catalogue::transactions;
 use crate::cold::Order;
 use crate::facts::Context;
@@ -33,7 +31,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::HANGING_TRANSACTION,
-    promises: &[Promise::AtomicTransactions],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -42,11 +39,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Hanging, Prover::Rollback, Prover::CoordinatorLog],
-    is_exercised: |has| {
-        !has.observed.ends.is_empty()
-            || !has.observed.unstable.is_empty()
-            || has.has_batch(|batch| batch.transactional)
-    },
     definite: None,
 };
 

@@ -5,7 +5,7 @@
 //! By a search in the specification (see `facts::executions`), one case for each topic-partition. Nearly every violation is such an
 //! answer too, so this rule is asked last, and only about topic-partitions in which the others have found nothing.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Since, Tally};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::executions::Refutations;
@@ -15,7 +15,6 @@ use perjury_spec::Refutation;
 
 pub(crate) const RULE: Rule = Rule {
     entry: &log::IMPOSSIBLE_ANSWER,
-    promises: &[Promise::Durability],
     // The judge knows which topic-partitions are left, and calls `cases`.
     detect: |_| Cases::default(),
     premises: &[],
@@ -25,7 +24,6 @@ pub(crate) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |has| !has.history.is_printed(),
     definite: None,
 };
 

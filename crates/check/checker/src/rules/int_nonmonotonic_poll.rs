@@ -5,14 +5,13 @@
 //! The walk compares neighbours of the concatenated reads of one operation. Keys in the operation's rebalance log are
 //! excused. A case is sound if the second offset is not above the first.
 
-use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, jumps};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_NONMONOTONIC_POLL,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -21,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[],
-    is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
 };
 

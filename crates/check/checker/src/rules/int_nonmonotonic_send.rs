@@ -7,16 +7,13 @@
 //! been acknowledged. If acknowledgements are not durable, both must have been read at their acknowledged offsets. For a
 //! duplicated record, the first copy counts.
 
-use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since, jumps,
-};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_NONMONOTONIC_SEND,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -25,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[Prover::BatchOrder],
-    is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults), Definite::OwnValue, Definite::OneCopy]),
 };
 

@@ -7,8 +7,8 @@
 //! aborted records either (see `aborted_skips`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since,
-    aborted_skips, jumps,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, aborted_skips,
+    jumps,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -16,7 +16,6 @@ use perjury_history::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_POLL_SKIP,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -25,7 +24,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::Fetch],
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

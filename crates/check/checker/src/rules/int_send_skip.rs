@@ -4,13 +4,12 @@
 //! # How it is found
 //! The walk compares neighbours of the sends of one operation.
 
-use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, jumps};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Rule, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_SEND_SKIP,
-    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -19,7 +18,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -4,7 +4,7 @@
 //! # How it is found
 //! The proxy checks each response, and records the invalid ones. `observations::witness` sets aside those that a fault explains.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::words;
@@ -12,7 +12,6 @@ use perjury_history::responses::{Defect, InvalidResponse};
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::INVALID_RESPONSE,
-    promises: &[Promise::ValidResponses],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -21,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Response],
-    is_exercised: |has| has.around.witnessed.has_checked_responses,
     definite: None,
 };
 

@@ -5,9 +5,7 @@
 //! One case for each record whose acceptance or rejection was committed with neither a confirmation nor an error, and which is then
 //! delivered again.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -15,7 +13,6 @@ use perjury_spec::share::{Delivery, Record, Reply};
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::LOST_ACKNOWLEDGEMENT,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Logs],
     clock: Clock::None,
@@ -24,7 +21,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Acknowledgement],
-    is_exercised: |has| has.history.deliveries.has_failed_acknowledgement(),
     definite: None,
 };
 

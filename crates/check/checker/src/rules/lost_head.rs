@@ -6,7 +6,7 @@
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
@@ -15,7 +15,6 @@ use crate::facts::index::Slot;
 use crate::facts::losses::wrote_all;
 use crate::facts::premises::OF_LOSS;
 use crate::facts::retention::{Beginning, Shown};
-use crate::observations::seeks;
 use crate::report::Example;
 use crate::words::capital;
 use perjury_history::KeyId;
@@ -23,7 +22,6 @@ use rustc_hash::FxHashSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_HEAD,
-    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -32,10 +30,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Fetch],
-    is_exercised: |has| {
-        has.observed.ends.iter().any(|ends| ends.beginning.is_some())
-            || (0..has.history.len()).any(|row| seeks(has.history, row))
-    },
     definite: None,
 };
 

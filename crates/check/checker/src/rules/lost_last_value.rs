@@ -7,8 +7,7 @@
 //! durable.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally, Unit,
-    digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Since, Tally, Unit, digest,
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
@@ -22,7 +21,6 @@ use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_LAST_VALUE,
-    promises: &[Promise::Compaction],
     detect,
     premises: OF_LOSS,
     clock: Clock::With(|ctx, _| ctx.around.final_read.iter().map(|read| read.begin).collect()),
@@ -31,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Missing,
     provers: &[Prover::DiscardedTopic, Prover::Compaction, Prover::Failover, Prover::Fetch],
-    is_exercised: |has| has.config.compacted == Some(true),
     definite: None,
 };
 

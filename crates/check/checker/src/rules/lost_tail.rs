@@ -14,7 +14,7 @@
 //!
 //! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
@@ -26,7 +26,6 @@ use perjury_history::KeyId;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_TAIL,
-    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -35,7 +34,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Markers, Prover::Fetch],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -4,7 +4,7 @@
 //! # How it is found
 //! The watch has recorded what shows that. A case is a record that the ledger has as lost for this reason (see `facts::fates`).
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::{Damaged, Proof};
@@ -12,7 +12,6 @@ use crate::words::capital;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_TOPIC,
-    promises: &[Promise::Durability],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -21,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Missing,
     provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -80,10 +80,10 @@ mod unseen;
 mod wrong_acknowledged_offset;
 mod wrong_offset_for_time;
 mod zombie_commit;
-mod zombie_write;
+pub(crate) mod zombie_write;
 
 pub(crate) use about::Unit;
-pub(crate) use descriptor::{Clock, Contents, Definite, Prover, Rule};
+pub(crate) use descriptor::{Clock, Definite, Prover, Rule};
 
 use self::about::{About, digest};
 pub(crate) use self::cases::TICK_NS;
@@ -95,7 +95,6 @@ use crate::facts::reach::Damage;
 use crate::facts::terms::Since;
 use crate::observations::Field;
 use perjury_history::KeyId;
-use perjury_report::promise::Promise;
 
 /// Every rule but those of cycles, which [one search](cycles::search) finds together, and [`impossible_answer`], which comes last.
 pub(crate) static RULES: &[Rule] = &[
@@ -169,21 +168,6 @@ pub(crate) static RULES: &[Rule] = &[
     stuck::REPLICA,
     excess_delivery::RULE,
 ];
-
-/// The promises that the rule of this anomaly names; none if it is not one of Kafka's.
-pub fn promises(anomaly: &str) -> &'static [Promise] {
-    if crate::catalogue::sequences::ANOMALIES.iter().any(|entry| entry.name == anomaly) {
-        return &[Promise::CorrectAnswers];
-    }
-    let listed =
-        RULES.iter().chain([&impossible_answer::RULE]).find(|rule| rule.entry.name == anomaly);
-    let of_cycles = || {
-        crate::catalogue::entry(anomaly)
-            .filter(|entry| entry.clause.is_of_clusters())
-            .map(cycles::rule)
-    };
-    listed.copied().or_else(of_cycles).map_or(&[], |rule| rule.promises)
-}
 
 /// Whether invocations and completions give the order of these sends. A trace has no other.
 fn are_ordered_by_rows(ctx: &Context<'_>, case: &Case<'_>) -> bool {

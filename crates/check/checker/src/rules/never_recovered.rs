@@ -6,7 +6,7 @@
 //! From the sends that were invoked after the last heal. If none succeeded, there must have been ten.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -15,7 +15,6 @@ use crate::words::{self, duration};
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::NEVER_RECOVERED,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -24,7 +23,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -4,13 +4,12 @@
 //! # How it is found
 //! One case for each such pair of neighbours in a replica's dump. The reader has told apart the dumps that were appended to one another.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::NONMONOTONIC_LOG,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -19,7 +18,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |has| !has.history.printed.dumps.is_empty(),
     definite: None,
 };
 

@@ -7,9 +7,7 @@
 //! only the keys that it lists. A case is sound if the second offset is not above the first and neither a seek nor a
 //! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
-use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, jumps, seeks,
-};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, jumps, seeks};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
@@ -17,7 +15,6 @@ use std::cmp::Ordering;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::NONMONOTONIC_POLL,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -26,7 +23,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[],
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

@@ -11,9 +11,7 @@
 //! by invocation. Such a case is sound if the producer must preserve that order, and the first copies of the two records do not.
 //! It is sound only with the claim `send-order`: threads that share a producer need not enqueue in the order of their invocations.
 
-use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since, jumps,
-};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -29,7 +27,6 @@ use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::NONMONOTONIC_SEND,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -38,7 +35,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
     damage: Damage::Misplaced,
     provers: &[Prover::BatchOrder],
-    is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults), Definite::OwnValue]),
 };
 

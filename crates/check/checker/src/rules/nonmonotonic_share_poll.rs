@@ -4,14 +4,13 @@
 //! # How it is found
 //! From recorded polls, and from the logs of verifiable share consumers. One case for each step back.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use perjury_history::printed::Remark;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::NONMONOTONIC_SHARE_POLL,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -20,7 +19,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |has| has.has_share_poll(),
     definite: None,
 };
 

@@ -10,9 +10,7 @@
 //! offset beyond everything that was ever written, if all writes are known; one beyond a record that was sent only afterwards; and a last
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::log;
 use crate::cold::Order;
 use crate::facts::Context;
@@ -29,7 +27,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::OFFSET_REGRESSION,
-    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -38,7 +35,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Misplaced,
     provers: &[Prover::Leader, Prover::Markers, Prover::AnswerBeforeLoss],
-    is_exercised: |has| !has.observed.ends.is_empty(),
     definite: None,
 };
 

@@ -19,9 +19,7 @@
 
 use super::commit_regression::{answers, regression};
 use super::misplaced_commit::left_out;
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, unknown_members};
@@ -33,7 +31,6 @@ use perjury_history::{Claim, F, IsolationLevel, Kind};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::PHANTOM_COMMIT,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -52,7 +49,6 @@ pub(super) const RULE: Rule = Rule {
     }),
     damage: Damage::Other,
     provers: &[Prover::OffsetsKept, Prover::CommitAhead],
-    is_exercised: |has| !has.observed.committed.is_empty() && has.config.auto_commit == Some(false),
     definite: None,
 };
 

@@ -11,8 +11,7 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -28,7 +27,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::PHANTOM_READ,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Sends, Premise::Values],
     clock: Clock::None,
@@ -39,7 +37,6 @@ pub(super) const RULE: Rule = Rule {
     }),
     damage: Damage::Exposed,
     provers: &[Prover::Failover],
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::States(Claim::AllProducers),
         Definite::States(Claim::OneClock),

@@ -8,8 +8,7 @@
 //! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since, jumps,
-    seeks,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, jumps, seeks,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -18,7 +17,6 @@ use std::cmp::Ordering;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::POLL_SKIP,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -27,7 +25,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::Fetch],
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

@@ -7,8 +7,7 @@
 //! record with the same value, as when an application puts a record back into its topic.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -20,7 +19,6 @@ use perjury_history::{Claim, F, IsolationLevel, KeyId, MopRef};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::PRECOMMITTED_READ,
-    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,
@@ -29,7 +27,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Markers],
-    is_exercised: |has| has.history.has(|f| *f == F::Txn),
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

@@ -11,8 +11,7 @@
 //! no offset below B is unknown.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -24,7 +23,6 @@ use std::cell::LazyCell;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::REALTIME_ORDER,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -33,7 +31,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
     damage: Damage::Misplaced,
     provers: &[Prover::Rollback],
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::States(Claim::OneClock),

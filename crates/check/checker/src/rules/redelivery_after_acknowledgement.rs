@@ -8,7 +8,7 @@
 //! A recorded run shows more, and so demands more: a broker confirms any acknowledgement below the group's start offset. The record must
 //! have been acquired after the confirmation, by the time or by its delivery count (`perjury_spec::share`).
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
@@ -21,7 +21,6 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::REDELIVERY_AFTER_ACKNOWLEDGEMENT,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -30,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |has| has.has_share_poll(),
     definite: None,
 };
 

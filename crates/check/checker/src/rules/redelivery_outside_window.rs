@@ -7,9 +7,7 @@
 //! may have resumed from there. Consumers that were moved on purpose are left out. The specification decides each case (see
 //! `facts::suspicions`).
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::suspicions::commits::low_start;
@@ -17,7 +15,6 @@ use crate::observations::Start;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::REDELIVERY_OUTSIDE_WINDOW,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -33,7 +30,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
     provers: &[Prover::Restart, Prover::CoordinatorLog],
-    is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };
 

@@ -7,7 +7,7 @@
 //! poll.
 
 use super::gaps;
-use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::passed_over::{Class, Passed};
@@ -15,7 +15,6 @@ use crate::words::capital;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::RESURRECTED_WRITE,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -24,7 +23,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::MissedMarker, Prover::Fetch],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -18,9 +18,7 @@
 //!
 //! A case is not sound if the group may have had members who are not in the history.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::missing;
@@ -34,7 +32,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::SKIPPED_PAST_COMMIT,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -50,7 +47,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::CommitAhead, Prover::OffsetsKept, Prover::Fetch],
-    is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };
 

@@ -6,7 +6,7 @@
 //! whose acknowledgement promised that it stays. A case is sound if the files have all that was received, and nothing may have removed the
 //! record.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::facts::Context;
 use crate::facts::excuse::{Excuse, Need};
@@ -15,7 +15,6 @@ use perjury_history::printed::Remark;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::SKIPPED_RECORD,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -24,7 +23,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -5,7 +5,7 @@
 //! From what the cluster reported after each fault.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::election_ms;
@@ -14,7 +14,6 @@ use crate::words::duration;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::SLOW_ELECTION,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -23,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -9,9 +9,7 @@
 //!   before the query. One case for each response, which the specification decides (see `facts::suspicions`).
 
 use super::gaps;
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::log;
 use crate::cold::{Gather, Order};
 use crate::facts::Context;
@@ -24,7 +22,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::STALE_READ,
-    promises: &[Promise::Compaction, Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -33,7 +30,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::MissedMarker, Prover::Leader, Prover::Fetch],
-    is_exercised: |_| true,
     definite: None,
 };
 

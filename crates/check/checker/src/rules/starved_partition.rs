@@ -14,9 +14,7 @@
 //! may starve; anything sent later is past its position. A topic-partition also starves if it was revoked from a member that keeps polling
 //! without any, and is never assigned again; other recorders may have missed its new owner.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -34,7 +32,6 @@ use std::ops::RangeInclusive;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::STARVED_PARTITION,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[Premise::Polls, Premise::Positions],
     clock: Clock::None,
@@ -43,7 +40,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Starvation],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -6,7 +6,7 @@
 //! its own anomaly, so that a known one hides no other.
 
 use super::durations::lasting;
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Since, Tally};
 use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_QUORUM, STUCK_REPLICA, UNREADABLE_LOG,
 };
@@ -19,7 +19,6 @@ use perjury_history::recovery::Task;
 
 pub(super) const PRODUCER: Rule = Rule {
     entry: &STUCK_PRODUCER,
-    promises: &[Promise::Recovery],
     detect: of_producers,
     premises: &[],
     clock: Clock::None,
@@ -28,19 +27,13 @@ pub(super) const PRODUCER: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::LoggedError],
-    is_exercised: |has| has.history.shows_recovery(),
     definite: None,
 };
 
 pub(super) const CONSUMER: Rule = Rule { entry: &STUCK_CONSUMER, detect: of_consumers, ..PRODUCER };
 pub(super) const GROUP: Rule = Rule { entry: &STUCK_GROUP, detect: of_groups, ..PRODUCER };
 pub(super) const REPLICA: Rule = Rule { entry: &STUCK_REPLICA, detect: of_replicas, ..PRODUCER };
-pub(super) const QUORUM: Rule = Rule {
-    entry: &STUCK_QUORUM,
-    detect: of_quorum,
-    is_exercised: |has| has.history.is_watch() && has.history.shows_recovery(),
-    ..PRODUCER
-};
+pub(super) const QUORUM: Rule = Rule { entry: &STUCK_QUORUM, detect: of_quorum, ..PRODUCER };
 pub(super) const LOG: Rule = Rule { entry: &UNREADABLE_LOG, detect: of_logs, ..PRODUCER };
 
 fn of_logs<'c>(ctx: &'c Context<'c>) -> Cases<'c> {

@@ -6,7 +6,7 @@
 //! budget `recovery_ms`, or else after 60 s.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -16,7 +16,6 @@ use perjury_model::brokers::Stuck;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::STUCK_BROKER,
-    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -25,7 +24,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::LoggedError],
-    is_exercised: |has| has.history.has_broker_processes(),
     definite: None,
 };
 

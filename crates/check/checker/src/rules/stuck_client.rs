@@ -5,7 +5,7 @@
 //! From each invocation to its completion or the end of the history, without the recorder's stalls.
 
 use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::observations::has_data;
@@ -14,7 +14,6 @@ use perjury_history::Kind;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::STUCK_CLIENT,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -23,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

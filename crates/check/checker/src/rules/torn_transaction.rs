@@ -5,20 +5,19 @@
 //! Only where the configuration says that operations are transactions. Every operation with at least one record that is a
 //! lost write, and at least one that an ok operation read. One case for each operation.
 
-use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Prover, Rule, Since, Tally};
 use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::losses::excuse;
 use crate::facts::premises::OF_LOSS;
 use crate::report::Example;
-use perjury_history::{F, KeyId};
+use perjury_history::KeyId;
 use serde_json::json;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::TORN_TRANSACTION,
-    promises: &[Promise::AtomicTransactions],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -27,7 +26,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
     provers: &[Prover::Markers, Prover::CoordinatorLog, Prover::Fetch],
-    is_exercised: |has| has.history.has(|f| *f == F::Txn),
     definite: None,
 };
 

@@ -11,19 +11,18 @@
 //! Nothing is known of a process after an assign without an answer or after a restart, nor of a member after a poll that is not ok, whose
 //! rebalances may be missing. A subscription says nothing by itself: it may name a pattern, and it takes effect with the next rebalance.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::observations::{Field, Move, Op, has_rebalance_log, keys, moves, sought, topic};
 use crate::words::capital;
-use perjury_history::{Claim, F, KeyId, Kind, Process, Scalar};
+use perjury_history::{Claim, KeyId, Kind, Process, Scalar};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::UNASSIGNED_READ,
-    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions],
     clock: Clock::None,
@@ -32,9 +31,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |has| {
-        !has.observed.ownership.assignments().is_empty() || has.history.has(|f| *f == F::Assign)
-    },
     definite: None,
 };
 

@@ -5,7 +5,7 @@
 //! By the states of each acknowledged record below a start offset of the group (`perjury_spec::share`). Deliveries that no member saw count
 //! towards the limit, as far as an event can have cost them (`facts::sharing`).
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Rule, Since, Tally};
 use crate::facts::Context;
 use crate::facts::sharing::{self, Shared};
 use perjury_report::catalogue::share;
@@ -13,7 +13,6 @@ use perjury_spec::share::Breach;
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::UNDELIVERED_RECORD,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Polls, Premise::Start, Premise::Logs],
     clock: Clock::None,
@@ -22,7 +21,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[],
-    is_exercised: |has| has.has_share_poll(),
     definite: None,
 };
 

@@ -5,9 +5,7 @@
 //! Based on what polls returned (see `facts::index::misnamed`). A case is sound if acknowledgements are durable: otherwise
 //! the record may have been at that offset and been lost, while an earlier attempt left a copy elsewhere.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, Tally};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::words::capital;
@@ -15,7 +13,6 @@ use perjury_history::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::WRONG_ACKNOWLEDGED_OFFSET,
-    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -24,7 +21,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
     provers: &[],
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::OwnValue,

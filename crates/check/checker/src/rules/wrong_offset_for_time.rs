@@ -13,9 +13,7 @@
 //!
 //! An empty response is not a sound case if a former leader may have sent it.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::log;
 use crate::facts::Context;
 use crate::facts::excuse::Excuse;
@@ -31,7 +29,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::WRONG_OFFSET_FOR_TIME,
-    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -40,7 +37,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::AnswerBeforeLoss, Prover::Lookup],
-    is_exercised: |has| !time_lookups(has.history).is_empty(),
     definite: None,
 };
 

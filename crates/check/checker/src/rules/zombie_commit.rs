@@ -8,9 +8,7 @@
 //! rebalance is not a case. A case is not sound if the member had given the topic-partition up in an earlier generation than
 //! that of its commit: with KIP-848 that may still be its epoch.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -21,7 +19,6 @@ use perjury_model::groups::{Assignment, Claim};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::ZOMBIE_COMMIT,
-    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::Operations,
@@ -30,7 +27,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Other,
     provers: &[Prover::Rebalance, Prover::CoordinatorLog],
-    is_exercised: |has| has.observed.accepted.iter().any(|one| one.generation.is_some()),
     definite: None,
 };
 

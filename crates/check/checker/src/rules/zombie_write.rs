@@ -7,9 +7,7 @@
 //! it invoked after that (`commit_at`), and that is ok or has a record that an ok operation read. It is not sound if the id had been unused
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
 use crate::catalogue::transactions;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -21,7 +19,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::ZOMBIE_WRITE,
-    promises: &[Promise::Fencing],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -30,7 +27,6 @@ pub(super) const RULE: Rule = Rule {
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
     provers: &[Prover::Fencing, Prover::CoordinatorLog],
-    is_exercised: |has| !has.observed.inits.is_empty(),
     definite: None,
 };
 
@@ -68,11 +64,11 @@ fn fenced(
     others.min_by_key(|i| i.row).copied()
 }
 
-fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+/// The completions of the operations that replaced producers tried, each with the takeover that fenced it.
+pub(crate) fn attempts(ctx: &Context<'_>) -> Vec<(usize, Init)> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx, RULE);
     if observed.inits.values().all(|inits| inits.len() < 2) {
-        return Cases::default();
+        return Vec::new();
     }
     let point = |init: &Init| {
         let time = ctx.history.time(init.row).unwrap_or(i64::MAX);
@@ -99,9 +95,14 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let Some(inits) = inits else { continue };
         suspects.extend(fenced(ctx, inits, process, (invoked, i)).map(|by| (i, by)));
     }
+    suspects
+}
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new(ctx, RULE);
     let counts =
         |mop| matches!(mop, MopRef::Send { key, .. } if !ctx.around.is_recreated(&ctx.key(key)));
-    for (i, by) in suspects {
+    for (i, by) in attempts(ctx) {
         let read = ctx.index.read_of(i);
         // What it wrote before the takeover may be read although it was aborted. That is an aborted read, and no commit.
         let is_committed = |row: usize| by.row < row && ctx.index.must_have_committed(i);

@@ -115,6 +115,23 @@ impl Run {
     }
 }
 
+#[test]
+fn the_answer_denies_no_duplicate_that_an_incomplete_final_read_keeps_out_of_the_ledger() {
+    for settings in [json!({}), json!({"idempotence": false})] {
+        let run = Run::with(settings).send(&[(0, 1), (1, 2)]).read(&[(0, 1), (1, 2), (2, 2)]);
+        let report = run.finally_to(&[(0, 1)], (1, 3)).report();
+        assert_eq!(report.anomalies["duplicate"].count, 1);
+        assert_eq!(report.ledger.unwrap().fates.duplicated, 0);
+        let said = report.answer.unwrap().records;
+        assert!(
+            said.starts_with(
+                "No loss was found among 2 acknowledged records. 1 record was seen at several"
+            ),
+            "{said}"
+        );
+    }
+}
+
 /// Present, lost, removed and undetermined.
 fn states(report: &Report) -> [u64; 4] {
     let Fates { present, lost, removed, undetermined, .. } = fates(report);
@@ -172,7 +189,9 @@ fn loss_that_the_configuration_allows_is_still_loss() {
     let weak = || Run::with(json!({"acks": "1", "idempotence": false}));
     let mut report = overwritten(weak(), 1).finally(&AFTERWARDS).report();
     assert!(
-        report.headline.starts_with("VALID · 2 acknowledged records lost, which acks=1 allows ·"),
+        report
+            .headline
+            .starts_with("VALID, WITH LOSS · 2 acknowledged records lost, which acks=1 allows ·"),
         "{}",
         report.headline
     );
@@ -337,10 +356,7 @@ fn a_long_value_is_shortened_in_sentences() {
         .read_of("t-0", json!([[0, long("b")]]));
     let (history, report) = (run.history(), run.report());
     assert_eq!(report.verdict, Verdict::Invalid);
-    for text in [
-        render::text(&report),
-        perjury_render::explain(&report, &history, perjury_checker::exercised),
-    ] {
+    for text in [render::text(&report), perjury_render::explain(&report, &history)] {
         assert!(text.len() < 10_000 && text.contains("(100,000"), "{text:.2000}");
     }
 }

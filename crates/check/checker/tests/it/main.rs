@@ -19,6 +19,7 @@ mod laws;
 mod ledger;
 mod mutants;
 mod outages;
+mod promises;
 mod quirks;
 mod ranges;
 mod rules;

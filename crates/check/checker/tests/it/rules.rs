@@ -77,11 +77,9 @@ fn a_history_that_is_valid_only_because_nobody_looked_says_so_in_its_headline() 
         let found = case.expected.anomalies.keys().map(String::as_str);
         let report = judged(case, history, Rules::without(found).expect("names of the catalogue"));
         if report.verdict.as_str() == "valid" {
-            assert!(
-                report.headline.starts_with("VALID · these anomalies were not checked"),
-                "{}",
-                case.name
-            );
+            let verdict = report.verdict_in_words().to_uppercase();
+            let beginning = format!("{verdict} · these anomalies were not checked");
+            assert!(report.headline.starts_with(&beginning), "{}", case.name);
             models.insert(report.model);
         }
     }

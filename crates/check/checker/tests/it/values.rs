@@ -48,7 +48,7 @@ fn prose(value: &Value, is_prose: bool) -> Vec<&str> {
 }
 
 fn texts(report: &Report, history: &History) -> [String; 5] {
-    let explained = perjury_render::explain(report, history, perjury_checker::exercised);
+    let explained = perjury_render::explain(report, history);
     [
         explained,
         render::text(report),

@@ -79,6 +79,8 @@ pub struct Fault {
     pub row: usize,
     /// When it began.
     pub start: Option<i64>,
+    /// The row by which it had taken effect.
+    pub injected_in: Option<usize>,
     /// When it was healed; nothing if it never was.
     pub healed: Option<i64>,
     /// The row that says so.
@@ -126,6 +128,7 @@ impl Fault {
             key: None,
             row,
             start,
+            injected_in: None,
             healed: None,
             healed_in: None,
             released_in: None,
@@ -165,6 +168,7 @@ impl Fault {
             self.why = why.or(self.why.take());
         }
         match note.phase {
+            FaultPhase::Injected => self.injected_in = Some(row),
             FaultPhase::Heal => self.released_in = Some(row),
             FaultPhase::Healed => (self.healed, self.healed_in) = (time, Some(row)),
             _ => {}

@@ -1,7 +1,7 @@
 //! The result of one promise, and how the results of several runs add up.
 
 use super::Promise;
-use crate::{catalogue, words};
+use crate::words;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::collections::BTreeMap;
@@ -122,16 +122,11 @@ impl Damage {
         });
         let mut all = Vec::from_iter(records);
         if all.is_empty() {
-            all.extend(self.cases.iter().map(|(anomaly, cases)| cases_of(anomaly, *cases)));
+            all.extend(self.cases.iter().map(|(anomaly, cases)| {
+                format!("{} of {anomaly}", words::counted(*cases, "case", "cases"))
+            }));
         }
         words::list(&all)
-    }
-}
-
-fn cases_of(anomaly: &str, cases: u64) -> String {
-    match catalogue::entry(anomaly) {
-        Some(entry) => words::counted(cases, entry.counted.0, entry.counted.1),
-        None => format!("{} of {anomaly}", words::counted(cases, "case", "cases")),
     }
 }
 
@@ -263,15 +258,11 @@ impl PromiseResult {
     pub fn grounds(&self) -> String {
         match self {
             Self::Broken { by } => {
-                let mut sums: Vec<(&str, u64)> = Vec::new();
-                for one in by {
-                    match sums.iter_mut().find(|(anomaly, _)| *anomaly == one.anomaly) {
-                        Some((_, sum)) => *sum = sum.saturating_add(one.cases),
-                        None => sums.push((&one.anomaly, one.cases)),
-                    }
+                let mut names = Vec::new();
+                for Breach { anomaly, .. } in by {
+                    names.extend((!names.contains(&anomaly)).then_some(anomaly));
                 }
-                let all = Vec::from_iter(sums.into_iter().map(|(name, sum)| cases_of(name, sum)));
-                words::capital(&all.join("; ")) + "."
+                format!("By {}.", words::list(&names))
             }
             Self::Kept { occasions } => format!("{occasions}."),
             Self::NotPromised { settings, allowed } if allowed.is_empty() => {

@@ -1,6 +1,7 @@
 //! The results of all promises.
 
 use super::{Breach, Promise, PromiseResult};
+use crate::words;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
 
@@ -38,6 +39,28 @@ impl Results {
             result.breaches().iter().any(|one| one.finding == finding)
         };
         self.iter().filter(move |(_, result)| is_its(result)).map(|(promise, _)| promise)
+    }
+
+    /// The names of the promises that have each result, after its [word](PromiseResult::word): broken, not promised, kept, not tested.
+    /// A result that no promise has is left out.
+    #[must_use]
+    pub fn by_word(&self) -> Vec<(&'static str, Vec<&'static str>)> {
+        let group = |word: &'static str| {
+            let own = self.iter().filter(|(_, result)| result.word() == word);
+            (word, Vec::from_iter(own.map(|(promise, _)| promise.name())))
+        };
+        let groups = ["broken", "not promised", "kept", "not tested"].map(group);
+        groups.into_iter().filter(|(_, names)| !names.is_empty()).collect()
+    }
+
+    /// All results in a few words: "Broken: durability. Kept: order, recovery. 16 were not tested."
+    #[must_use]
+    pub fn in_brief(&self) -> String {
+        let sentence = |(word, names): (&str, Vec<&str>)| match word {
+            "not tested" => words::counted(names.len() as u64, "was not tested", "were not tested"),
+            _ => format!("{}: {}", words::capital(word), names.join(", ")),
+        };
+        Vec::from_iter(self.by_word().into_iter().map(|group| sentence(group) + ".")).join(" ")
     }
 
     /// Whether no history of a cluster was checked.
