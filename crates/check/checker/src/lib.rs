@@ -70,13 +70,15 @@
 mod causes;
 mod check;
 mod cold;
-mod details;
+mod conclusion;
+mod examples;
 mod facts;
 mod general;
 pub mod graph;
 mod guesses;
 mod judged;
 mod judgement;
+mod listed;
 mod names;
 mod observations;
 mod options;
@@ -85,6 +87,7 @@ mod rules;
 mod shrink;
 mod specified;
 mod stream;
+mod subject;
 
 use perjury_report::{catalogue, phrases, words};
 

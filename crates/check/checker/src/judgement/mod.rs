@@ -5,9 +5,10 @@ pub(crate) mod confidence;
 mod contract;
 pub(crate) mod coverage;
 pub(crate) mod explain;
-pub(crate) mod found;
 pub(crate) mod goals;
+mod grounds;
 pub(crate) mod judge;
+pub(crate) mod judged;
 mod occasions;
 pub(crate) mod open;
 pub(crate) mod results;
@@ -18,4 +19,4 @@ mod verdict;
 mod watch;
 
 pub(crate) use contract::Judge;
-pub(crate) use verdict::{Entries, conclude};
+pub(crate) use verdict::{Outcome, conclude};

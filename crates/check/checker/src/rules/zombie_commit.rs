@@ -8,7 +8,9 @@
 //! rebalance is not a case. A case is not sound if the member had given the topic-partition up in an earlier generation than
 //! that of its commit: with KIP-848 that may still be its epoch.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since, Tally,
+};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::events::Event;
@@ -51,7 +53,7 @@ fn had_given_up(ctx: &Context<'_>, claim: &Accepted, own: Option<&Assignment>) -
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for claim in &observed.accepted {
         let Accepted { at: (group, key), member, invoked, .. } = claim;
         // Generation -1 is used to commit for a group without members.
@@ -69,11 +71,10 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(claim, by)| {
+    tally.told(move |(claim, by)| Description::of_partition(&claim.at.1, Some(claim.offset)).between(by.row, claim.row).fault_at(ctx, claim.row), move |(claim, by), around| {
         let Accepted { at: (group, key), member, generation, row, offset, .. } = claim;
         let generation = generation.unwrap_or_default();
-        let (around, fault) = ctx.fault_around(*row);
-        let text = format!(
+                format!(
             "{key} was given to member {}{} in generation {}, as {} shows; {}, invoked afterwards by member {member} of \
              generation {generation}, was accepted and committed offset {offset}{around}.",
             by.member,
@@ -81,9 +82,5 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             by.generation.unwrap_or_default(),
             ctx.op(by.row),
             ctx.op(*row),
-        );
-        let mut example = ctx.note(Some(key), Some(*offset), [by.row, *row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

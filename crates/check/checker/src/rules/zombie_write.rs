@@ -7,7 +7,9 @@
 //! it invoked after that (`commit_at`), and that is ok or has a record that an ok operation read. It is not sound if the id had been unused
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Prover, Rule, Since, Tally};
+use super::{
+    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since, Tally,
+};
 use crate::catalogue::transactions;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -99,7 +101,7 @@ pub(crate) fn attempts(ctx: &Context<'_>) -> Vec<(usize, Init)> {
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let counts =
         |mop| matches!(mop, MopRef::Send { key, .. } if !ctx.around.is_recreated(&ctx.key(key)));
     for (i, by) in attempts(ctx) {
@@ -114,13 +116,13 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(case, (i, by, read));
         }
     }
-    tally.told(move |(i, by, read)| {
-        let (around, fault) = ctx.fault_around(i);
-        let effect = match read {
+    tally.told(move |(i, by, read)| {let record = read.map(|(id, slot, _)| Description::of_record(ctx, id, slot, None));
+record.unwrap_or_default().between(by.row, i).also(read.map(|(.., row)| row)).fault_at(ctx, i)}, move |(i, by, read), around| {
+                let effect = match read {
             Some((id, slot, row)) => format!("{} read {}", ctx.op(row), ctx.placed(id, slot, None)),
             None => "it was acknowledged".into(),
         };
-        let text = format!(
+        format!(
             "Client {} took over the transactional id with {}; {}, {} afterwards{around}, took effect: {effect}.",
             by.process,
             ctx.op(by.row),
@@ -130,13 +132,5 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             } else {
                 "whose commit its former owner requested"
             },
-        );
-        let rows = [Some(by.row), Some(i), read.map(|r| r.2)].into_iter().flatten();
-        let mut example = match read {
-            Some((id, slot, _)) => ctx.example(id, slot, None, rows, text),
-            None => ctx.note(None, None, rows, text),
-        };
-        example.fault = fault;
-        example
-    })
+        )})
 }
