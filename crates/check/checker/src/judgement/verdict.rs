@@ -180,7 +180,8 @@ impl<'c> Outcome<'c> {
     }
 }
 
-/// Draws the conclusion and writes headline and story.
+/// Draws the conclusion and writes headline and story. `unbroken` is what `results::unbroken` says of a Kafka history, and `checked`
+/// has the anomalies that were looked for.
 pub(crate) fn conclude(
     mut report: Report,
     gate: CoverageCheck,

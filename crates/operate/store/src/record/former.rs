@@ -1,7 +1,6 @@
 //! Upgrades the records of runs that release 0.6.0 deleted. Their lists only grow, so this happens whenever one is read.
 
 use super::RunRecord;
-use perjury_history::Configuration;
 use perjury_report::promise::{Breach, Lack, Promise, PromiseResult};
 use serde::Deserialize;
 use serde_json::Value;
@@ -19,9 +18,8 @@ pub(super) fn read_record(line: &[u8]) -> Option<RunRecord> {
 
 fn result_of(promise: Promise, run: &RunRecord) -> PromiseResult {
     let violations = run.findings.iter().filter(|one| one.is_violation);
-    let own = violations.filter(|one| {
-        Promise::of_anomaly(&one.anomaly, &Configuration::default()) == Some(promise)
-    });
+    let own = violations
+        .filter(|one| Promise::of_anomaly(&one.anomaly, &Default::default()) == Some(promise));
     // A record has no count of cases, and each finding has at least one.
     let by = Vec::from_iter(own.map(|one| Breach {
         finding: one.signature.clone(),
