@@ -241,7 +241,7 @@ fn finish(
         ctx.map(|ctx| attempt(|| results::unbroken(ctx, &report, writer.allowances, &coverage)));
     let unbroken =
         unbroken.and_then(|all| coverage.noted("promises", all)).unwrap_or_else(results::unchecked);
-    conclude(report, coverage, &unbroken, &subject.options.rules, writer)
+    conclude(report, coverage, &unbroken, writer)
 }
 
 /// Findings for the violations that have none, so that each has a signature: causes are sought only in histories of Kafka.

@@ -86,9 +86,8 @@ fn further_setting(ctx: &Context<'_>, promise: Promise, has_cases: bool) -> Opti
             Some("no transactions")
         }
         // Before KIP-890, a late request has the same bytes as a timely one.
-        _ => (has_late_ends(ctx)
-            && (ctx.around.transaction_version() < Some(2) || ctx.history.uses_librdkafka()))
-        .then_some("a late EndTxn without KIP-890"),
+        _ => (has_late_ends(ctx) && !ctx.system().has_transactions_v2())
+            .then_some("a late EndTxn without KIP-890"),
     }
 }
 
@@ -129,6 +128,8 @@ fn undecided(
     let is_of_transactions = OF_TRANSACTIONS.contains(&promise);
     let (lack, why) = if occasions == 0 {
         return None;
+    } else if ctx.around.watched.lost_topic.is_some() && promise != Promise::Durability {
+        (Lack::Undecided, "The offsets of a topic and its successor cannot be compared.")
     } else if coverage.needs.contains(&Need::Claim(Claim::DefiniteFailures)) {
         (Lack::Undecided, "Operations that are recorded as failed may have taken effect.")
     } else if is_of_transactions && config.isolation_level.is_none() {

@@ -5,7 +5,7 @@ use super::explain::SummaryWriter;
 use super::judge::{self, Judgements};
 use super::judged::Judged;
 use super::{answer, open, values};
-use crate::catalogue::{self, Rules};
+use crate::catalogue;
 use crate::facts::Context;
 use crate::facts::excuse::Need;
 use crate::facts::executions::Unsearched;
@@ -180,13 +180,11 @@ impl<'c> Outcome<'c> {
     }
 }
 
-/// Draws the conclusion and writes headline and story. `unbroken` is what `results::unbroken` says of a Kafka history, and `checked`
-/// has the anomalies that were looked for.
+/// Draws the conclusion and writes headline and story. `unbroken` is what `results::unbroken` says of a Kafka history.
 pub(crate) fn conclude(
     mut report: Report,
     gate: CoverageCheck,
     unbroken: &Results,
-    checked: &Rules,
     writer: &SummaryWriter<'_>,
 ) -> Report {
     report.coverage = gate.coverage;
@@ -194,7 +192,7 @@ pub(crate) fn conclude(
     report.reasons = gate.reasons.iter().map(|r| r.code.clone()).collect();
     report.reason_details = gate.reasons;
     if report.model == Model::Kafka.as_str() {
-        report.conclude(unbroken, checked);
+        report.conclude(unbroken, writer.rules);
     } else {
         let missing = if report.reasons.is_empty() { Verdict::Valid } else { Verdict::Unknown };
         report.verdict = report.analyses.values().fold(missing, |all, one| all.and(*one));

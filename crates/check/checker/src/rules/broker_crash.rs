@@ -5,7 +5,7 @@
 //! From the exits of the processes that Perjury started (see `perjury_model::brokers`). In a watch, restarts are the operator's own.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
 };
 use crate::catalogue::brokers;
 use crate::facts::Context;
@@ -23,7 +23,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::LoggedError],
     definite: None,
 };
 

@@ -21,7 +21,6 @@ pub(crate) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     definite: None,
 };
 

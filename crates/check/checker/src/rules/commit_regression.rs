@@ -12,8 +12,7 @@
 //! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::facts::Context;
@@ -39,7 +38,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
-    provers: &[Prover::OffsetsOverwritten, Prover::CommitBehind, Prover::CoordinatorLog],
     definite: None,
 };
 

@@ -9,8 +9,8 @@
 
 use super::description::SENT_TO;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Prover,
-    Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -28,7 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Corruption],
     definite: Some(&[Definite::OwnValue]),
 };
 

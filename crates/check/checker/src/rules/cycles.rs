@@ -44,7 +44,6 @@ pub(super) fn rule(entry: &'static Entry) -> Rule {
         applies_to: |_| true,
         confirmation: Confirmation::None,
         damage: Damage::Other,
-        provers: &[],
         definite: None,
     }
 }

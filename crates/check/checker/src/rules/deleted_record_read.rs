@@ -12,9 +12,7 @@
 //! `list-offsets` response, or if a follower that was cut off may have served the poll. There is no former leader where the history
 //! shows all leaders and faults, and none of them can have deposed one.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -35,7 +33,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Deletion],
     definite: None,
 };
 

@@ -9,9 +9,7 @@
 //! is when the group reassigns its partitions. So a second kind of case, one for each such assignment, is a poll by the former owner that
 //! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::expiry::was_removed;
@@ -28,7 +26,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Rebalance, Prover::CoordinatorLog],
     definite: None,
 };
 

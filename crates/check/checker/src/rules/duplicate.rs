@@ -10,8 +10,8 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Prover,
-    Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -36,7 +36,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
-    provers: &[Prover::Retry],
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Has(Claim::AllProducers),

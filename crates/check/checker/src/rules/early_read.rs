@@ -15,8 +15,7 @@
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -38,7 +37,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Markers, Prover::Rollback, Prover::CoordinatorLog],
     definite: None,
 };
 

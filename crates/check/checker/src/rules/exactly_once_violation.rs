@@ -19,8 +19,8 @@
 //! - *Committed without its outputs*: see `missing_outputs`.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since,
-    Tally, Unit, digest, missing_outputs,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
+    Unit, digest, missing_outputs,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -48,13 +48,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[
-        Prover::Markers,
-        Prover::OffsetsOverwritten,
-        Prover::OffsetsKept,
-        Prover::CoordinatorLog,
-        Prover::Fetch,
-    ],
     definite: None,
 };
 

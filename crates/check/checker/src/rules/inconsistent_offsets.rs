@@ -17,8 +17,8 @@
 
 use super::observe::Observations;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Prover,
-    Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -43,7 +43,6 @@ pub(super) const RULE: Rule = Rule {
         })
     }),
     damage: Damage::Misplaced,
-    provers: &[Prover::Failover, Prover::Rollback],
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
 };
 

@@ -19,7 +19,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
-    provers: &[],
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
 };
 

@@ -7,7 +7,7 @@
 //! been acknowledged. If acknowledgements are not durable, both must have been read at their acknowledged offsets. For a
 //! duplicated record, the first copy counts.
 
-use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, jumps};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, jumps};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
@@ -21,7 +21,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
-    provers: &[Prover::BatchOrder],
     definite: Some(&[Definite::Keeps(Claim::AllFaults), Definite::OwnValue, Definite::OneCopy]),
 };
 

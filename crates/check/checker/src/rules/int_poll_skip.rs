@@ -7,8 +7,7 @@
 //! aborted records either (see `aborted_skips`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, aborted_skips,
-    jumps,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, aborted_skips, jumps,
 };
 use crate::catalogue::order;
 use crate::facts::Context;
@@ -23,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::Fetch],
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

@@ -4,9 +4,7 @@
 //! # How it is found
 //! The proxy checks each response, and records the invalid ones. `observations::witness` sets aside those that a fault explains.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Prover, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::facts::Context;
 use crate::words;
@@ -21,7 +19,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Response],
     definite: None,
 };
 

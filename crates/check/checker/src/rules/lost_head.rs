@@ -6,9 +6,7 @@
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Prover, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
@@ -30,7 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Fetch],
     definite: None,
 };
 

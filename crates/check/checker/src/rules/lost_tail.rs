@@ -14,9 +14,7 @@
 //!
 //! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Prover, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
@@ -34,7 +32,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Markers, Prover::Fetch],
     definite: None,
 };
 

@@ -18,8 +18,7 @@
 //! operation or the operation is a transaction, and if no other operation sent the same value.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Prover, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
@@ -39,13 +38,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[
-        Prover::DiscardedTopic,
-        Prover::Failover,
-        Prover::Markers,
-        Prover::Batch,
-        Prover::Fetch,
-    ],
     definite: None,
 };
 

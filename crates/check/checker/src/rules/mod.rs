@@ -85,7 +85,7 @@ mod zombie_commit;
 pub(crate) mod zombie_write;
 
 pub(crate) use about::Unit;
-pub(crate) use descriptor::{Clock, Confirmation, Definite, Prover, Rule};
+pub(crate) use descriptor::{Clock, Confirmation, Definite, Rule};
 
 use self::about::{About, digest};
 

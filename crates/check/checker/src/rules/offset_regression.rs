@@ -11,8 +11,8 @@
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Prover,
-    Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::Order;
@@ -35,7 +35,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Misplaced,
-    provers: &[Prover::Leader, Prover::Markers, Prover::AnswerBeforeLoss],
     definite: None,
 };
 

@@ -7,9 +7,7 @@
 //! only the keys that it lists. A case is sound if a place lies strictly between the two offsets and neither a seek nor a
 //! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
-use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Prover, Rule, Since, jumps, seeks,
-};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, jumps, seeks};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
@@ -24,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::Fetch],
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

@@ -7,8 +7,8 @@
 //! record with the same value, as when an application puts a record back into its topic.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Rule, Since,
+    Tally,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -27,7 +27,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Markers],
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

@@ -12,7 +12,7 @@
 
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise,
-    Prover, Rule, Since, Tally,
+    Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -29,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
     damage: Damage::Misplaced,
-    provers: &[Prover::Rollback],
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::States(Claim::OneClock),

@@ -18,9 +18,7 @@
 //!
 //! A case is not sound if the group may have had members who are not in the history.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::facts::Context;
 use crate::facts::deliveries::missing;
@@ -48,7 +46,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::CommitAhead, Prover::OffsetsKept, Prover::Fetch],
     definite: None,
 };
 

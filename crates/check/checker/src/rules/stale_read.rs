@@ -10,8 +10,7 @@
 
 use super::gaps;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::cold::{Gather, Order};
@@ -32,7 +31,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::MissedMarker, Prover::Leader, Prover::Fetch],
     definite: None,
 };
 

@@ -5,7 +5,7 @@
 //! From the row that ends the recovery of a run: one case for each task that `facts::recovery` leaves no doubt about. Each kind of task has
 //! its own anomaly, so that a known one hides no other.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Description, Prover, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_QUORUM, STUCK_REPLICA, UNREADABLE_LOG,
 };
@@ -24,7 +24,6 @@ pub(super) const PRODUCER: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::LoggedError],
     definite: None,
 };
 

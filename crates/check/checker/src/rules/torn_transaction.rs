@@ -7,8 +7,7 @@
 
 use super::description::Record;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Prover, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
@@ -27,7 +26,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::Markers, Prover::CoordinatorLog, Prover::Fetch],
     definite: None,
 };
 

@@ -20,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
     definite: None,
 };
 

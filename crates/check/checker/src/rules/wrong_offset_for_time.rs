@@ -15,8 +15,8 @@
 
 use super::description::Lookup;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Prover,
-    Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -38,7 +38,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::AnswerBeforeLoss, Prover::Lookup],
     definite: None,
 };
 

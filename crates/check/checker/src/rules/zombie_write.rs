@@ -7,9 +7,7 @@
 //! it invoked after that (`commit_at`), and that is ok or has a record that an ok operation read. It is not sound if the id had been unused
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::transactions;
 use crate::cold::Gather;
 use crate::facts::Context;
@@ -28,7 +26,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Fencing, Prover::CoordinatorLog],
     definite: None,
 };
 
