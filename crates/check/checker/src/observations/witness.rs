@@ -131,7 +131,7 @@ impl Witnessed {
 
     /// Whether the clients' traffic passed the proxy, which captures it.
     pub(crate) fn has_traffic(&self) -> bool {
-        self.has_checked_responses || self.is_complete
+        self.checked_responses > 0 || self.is_complete
     }
 
     /// Whether some client received an invalid response.
