@@ -10,10 +10,11 @@ use crate::judgement::Outcome;
 use crate::judgement::answer::{self, Allowances};
 use crate::judgement::coverage::CoverageCheck;
 use crate::judgement::explain::SummaryWriter;
-use crate::judgement::{conclude, confidence, goals, open};
+use crate::judgement::{conclude, confidence, goals, open, results};
 use crate::ledger::{Fates, Ledger};
 use crate::listed::Checked;
 use crate::options::{Model, Options};
+use crate::par::attempt;
 use crate::report::{Anomaly, Availability, Counts, Judgement};
 use crate::report::{ContractReport, RealtimeLag, Report, Verdict};
 use crate::rules::RULES;
@@ -110,7 +111,7 @@ pub(crate) fn of_kafka(
         cases.insert(judged.name(), listed.into_iter().map(|one| one.description.into()).collect());
     }
     let writer = SummaryWriter { outage, ..writer(subject, asked, &allowances) };
-    Checked::new(finish(subject, Model::Kafka, report, coverage, &writer), cases)
+    Checked::new(finish(subject, Model::Kafka, Some(ctx), report, coverage, &writer), cases)
 }
 
 /// The report on a history that is not Kafka's, or in which nothing can be judged.
@@ -126,7 +127,14 @@ pub(crate) fn of_other(
     let mut report = blank(subject, fit.model, counts, &coverage, asked);
     judge_other(subject, fit, budget, &mut report, &mut coverage);
     guess.inspect(|&(claim, why)| coverage.waits_for(claim.into(), why.into()));
-    finish(subject, fit.model, report, coverage, &writer(subject, asked, &Allowances::default()))
+    finish(
+        subject,
+        fit.model,
+        None,
+        report,
+        coverage,
+        &writer(subject, asked, &Allowances::default()),
+    )
 }
 
 /// Has the checker of the history's model fill in the report.
@@ -212,6 +220,7 @@ fn writer<'a>(
 fn finish(
     subject: &Subject<'_>,
     model: Model,
+    ctx: Option<&Context<'_>>,
     mut report: Report,
     mut coverage: CoverageCheck,
     writer: &SummaryWriter<'_>,
@@ -228,7 +237,11 @@ fn finish(
     }
     report.goals =
         coverage.guarded("goals", || goals::measure(history, &report)).unwrap_or_default();
-    conclude(report, coverage, writer)
+    let unbroken =
+        ctx.map(|ctx| attempt(|| results::unbroken(ctx, &report, writer.allowances, &coverage)));
+    let unbroken =
+        unbroken.and_then(|all| coverage.noted("promises", all)).unwrap_or_else(results::unchecked);
+    conclude(report, coverage, &unbroken, writer)
 }
 
 /// Findings for the violations that have none, so that each has a signature: causes are sought only in histories of Kafka.

@@ -12,7 +12,7 @@ use crate::options::Contract;
 use crate::par;
 use crate::report::Judgement::{Unspecified, Violation};
 use crate::rules::kept::Cases;
-use crate::rules::{Contents, Rule, impossible_answer};
+use crate::rules::{Rule, impossible_answer};
 use perjury_history::{Claim, KeyId};
 use std::collections::BTreeMap;
 
@@ -120,16 +120,7 @@ pub(crate) fn of_search<'c>(ctx: &Context<'_>, rule: Rule, cases: Cases<'c>) -> 
 
 /// Whether the specification is to be asked about the topic-partitions in which the rules find nothing.
 fn asks_specification(ctx: &Context<'_>) -> bool {
-    executions::is_asked(ctx.options) && is_exercised(ctx, &impossible_answer::RULE)
-}
-
-fn is_exercised(ctx: &Context<'_>, rule: &Rule) -> bool {
-    (rule.is_exercised)(&Contents {
-        history: ctx.history,
-        observed: ctx.observed(),
-        config: &ctx.promises.config,
-        around: ctx.around,
-    })
+    executions::is_asked(ctx.options) && !ctx.history.is_printed()
 }
 
 /// The cases of each rule that ran. An error is the message of a panic.

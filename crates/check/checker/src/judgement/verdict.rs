@@ -10,11 +10,13 @@ use crate::facts::Context;
 use crate::facts::excuse::Need;
 use crate::facts::executions::Unsearched;
 use crate::facts::recovery;
+use crate::options::Model;
 use crate::report::{Judgement, Report, RuleReport, Verdict};
 use crate::rules::cycles::Cycles;
 use crate::rules::impossible_answer;
 use crate::{names, words};
 use perjury_history::KeyId;
+use perjury_report::promise::Results;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The anomalies that the report will have, the verdict of each analysis, and what keeps the history from being valid.
@@ -169,23 +171,32 @@ impl<'c> Outcome<'c> {
             ids.extend(all.iter().filter(|(own, _)| *own == why).map(|(_, id)| *id));
             let names = Vec::from_iter(ids.into_iter().map(|id| ctx.key(id)));
             let note = format!("Only the rules checked {}: {text}.", words::list_some(&names, 8));
+            if !names.is_empty() && why != Unsearched::Unspecified {
+                let why = "The search for an execution of Kafka left a topic-partition undecided.";
+                self.coverage.undecided(impossible_answer::RULE.entry.name, why);
+            }
             self.coverage.notes.extend((!names.is_empty()).then_some(note));
         }
     }
 }
 
-/// Draws the conclusion and writes headline and story.
+/// Draws the conclusion and writes headline and story. `unbroken` is what `results::unbroken` says of a Kafka history.
 pub(crate) fn conclude(
     mut report: Report,
     gate: CoverageCheck,
+    unbroken: &Results,
     writer: &SummaryWriter<'_>,
 ) -> Report {
     report.coverage = gate.coverage;
     report.notes.extend(gate.notes);
     report.reasons = gate.reasons.iter().map(|r| r.code.clone()).collect();
     report.reason_details = gate.reasons;
-    let missing = if report.reasons.is_empty() { Verdict::Valid } else { Verdict::Unknown };
-    report.verdict = report.analyses.values().fold(missing, |all, one| all.and(*one));
+    if report.model == Model::Kafka.as_str() {
+        report.conclude(unbroken, writer.rules);
+    } else {
+        let missing = if report.reasons.is_empty() { Verdict::Valid } else { Verdict::Unknown };
+        report.verdict = report.analyses.values().fold(missing, |all, one| all.and(*one));
+    }
     report.worst_first = report.by_severity().into_iter().map(|(n, _)| n.to_owned()).collect();
     mark_harmless(&mut report);
     report.answer = answer::write(&report, writer.outage.clone(), writer.allowances);

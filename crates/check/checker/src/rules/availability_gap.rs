@@ -5,7 +5,7 @@
 //! From the outages of all topic-partitions (see `facts::outages`): the longest around each fault, and the longest of all.
 
 use super::durations::ns;
-use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -18,7 +18,6 @@ use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::AVAILABILITY_GAP,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -26,7 +25,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |_| true,
     definite: None,
 };
 

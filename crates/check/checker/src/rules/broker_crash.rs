@@ -5,7 +5,7 @@
 //! From the exits of the processes that Perjury started (see `perjury_model::brokers`). In a watch, restarts are the operator's own.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
 };
 use crate::catalogue::brokers;
 use crate::facts::Context;
@@ -16,7 +16,6 @@ use perjury_model::brokers::Crash;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::BROKER_CRASH,
-    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -24,7 +23,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| has.history.has_broker_processes(),
     definite: None,
 };
 

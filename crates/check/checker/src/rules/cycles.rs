@@ -14,8 +14,7 @@
 //! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Rule,
-    Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::{self, Clause, Entry};
 use crate::facts::Context;
@@ -29,11 +28,6 @@ use std::collections::BTreeMap;
 pub(super) fn rule(entry: &'static Entry) -> Rule {
     Rule {
         entry,
-        promises: if entry.clause == Clause::RealTimeOrder {
-            &[Promise::Order]
-        } else {
-            &[Promise::Isolation]
-        },
         // The cases of all classes come from `search`, which needs a budget.
         detect: |_| Cases::default(),
         premises: match entry.clause {
@@ -50,7 +44,6 @@ pub(super) fn rule(entry: &'static Entry) -> Rule {
         applies_to: |_| true,
         confirmation: Confirmation::None,
         damage: Damage::Other,
-        is_exercised: |_| true,
         definite: None,
     }
 }

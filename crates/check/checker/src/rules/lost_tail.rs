@@ -14,9 +14,7 @@
 //!
 //! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::elections::Reach;
@@ -27,7 +25,6 @@ use perjury_history::KeyId;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_TAIL,
-    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -35,7 +32,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    is_exercised: |_| true,
     definite: None,
 };
 

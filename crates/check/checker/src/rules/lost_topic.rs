@@ -4,9 +4,7 @@
 //! # How it is found
 //! The watch has recorded what shows that. A case is a record that the ledger has as lost for this reason (see `facts::fates`).
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
 use crate::facts::fates::{Damaged, Proof};
@@ -14,7 +12,6 @@ use crate::words::capital;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_TOPIC,
-    promises: &[Promise::Durability],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -22,7 +19,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_lost_topic(),
     confirmation: Confirmation::None,
     damage: Damage::Missing,
-    is_exercised: |_| true,
     definite: None,
 };
 

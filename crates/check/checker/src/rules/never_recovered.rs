@@ -6,7 +6,7 @@
 //! From the sends that were invoked after the last heal. If none succeeded, there must have been ten.
 
 use super::durations::ns;
-use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::facts::Context;
 use crate::facts::availability::ms;
@@ -15,7 +15,6 @@ use crate::words::{self, duration};
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::NEVER_RECOVERED,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -23,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |_| true,
     definite: None,
 };
 

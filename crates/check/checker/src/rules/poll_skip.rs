@@ -7,9 +7,7 @@
 //! only the keys that it lists. A case is sound if a place lies strictly between the two offsets and neither a seek nor a
 //! rebalance moved the consumer meanwhile. After a seek its target offset counts (see `seeks`).
 
-use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, jumps, seeks,
-};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, jumps, seeks};
 use crate::catalogue::order;
 use crate::facts::Context;
 use perjury_history::Claim;
@@ -17,7 +15,6 @@ use std::cmp::Ordering;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::POLL_SKIP,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -25,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

@@ -7,20 +7,18 @@
 
 use super::description::Record;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::facts::Context;
 use crate::facts::index::Slot;
 use crate::facts::losses::excuse;
 use crate::facts::premises::OF_LOSS;
-use perjury_history::{F, KeyId};
+use perjury_history::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::TORN_TRANSACTION,
-    promises: &[Promise::AtomicTransactions],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -28,7 +26,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    is_exercised: |has| has.history.has(|f| *f == F::Txn),
     definite: None,
 };
 

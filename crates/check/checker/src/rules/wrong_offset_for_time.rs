@@ -15,8 +15,8 @@
 
 use super::description::Lookup;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise,
-    Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::facts::Context;
@@ -31,7 +31,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::WRONG_OFFSET_FOR_TIME,
-    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -39,7 +38,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| !time_lookups(has.history).is_empty(),
     definite: None,
 };
 
