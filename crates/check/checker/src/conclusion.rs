@@ -1,27 +1,27 @@
 //! The last stage of a check: the figures, the examples, the verdict and its sentences.
 
-use crate::causes::Causes;
+use crate::causes::{self, Causes};
 use crate::context::Context;
-use crate::examples;
 use crate::figures::{availability, counts};
 use crate::finding::Finding;
-use crate::judgement::Outcome;
 use crate::judgement::answer::{self, Allowances};
 use crate::judgement::coverage::CoverageCheck;
 use crate::judgement::explain::SummaryWriter;
-use crate::judgement::{conclude, confidence, goals, open};
+use crate::judgement::{Outcome, conclude, confidence, goals, open, results};
 use crate::ledger::{Fates, Ledger};
 use crate::listed::Checked;
 use crate::options::{Model, Options};
-use crate::report::{Anomaly, Availability, Counts, Judgement};
-use crate::report::{ContractReport, RealtimeLag, Report, Verdict};
+use crate::report::{
+    Anomaly, Availability, ContractReport, Counts, Judgement, RealtimeLag, Report, Verdict,
+};
 use crate::rules::RULES;
 use crate::subject::{Fit, Overview, Subject};
-use crate::{causes, general, names};
+use crate::{examples, general, names};
 use perjury_history::Claim;
 use perjury_history::printed::FileAccount;
 use perjury_linear::Budget;
 use perjury_model::consumers::walk::Lag;
+use perjury_model::par::attempt;
 use perjury_model::producers::outages::Outages;
 use perjury_report::transaction_version;
 use std::collections::BTreeMap;
@@ -111,7 +111,7 @@ pub(crate) fn of_kafka(
         cases.insert(judged.name(), listed.into_iter().map(|one| one.description.into()).collect());
     }
     let writer = SummaryWriter { outage, ..writer(subject, asked, &allowances) };
-    Checked::new(finish(subject, Model::Kafka, report, coverage, &writer), cases)
+    Checked::new(finish(subject, Model::Kafka, Some(ctx), report, coverage, &writer), cases)
 }
 
 /// The report on a history that is not Kafka's, or in which nothing can be judged.
@@ -127,7 +127,14 @@ pub(crate) fn of_other(
     let mut report = blank(subject, fit.model, counts, &coverage, asked);
     judge_other(subject, fit, budget, &mut report, &mut coverage);
     guess.inspect(|&(claim, why)| coverage.waits_for(claim.into(), why.into()));
-    finish(subject, fit.model, report, coverage, &writer(subject, asked, &Allowances::default()))
+    finish(
+        subject,
+        fit.model,
+        None,
+        report,
+        coverage,
+        &writer(subject, asked, &Allowances::default()),
+    )
 }
 
 /// Has the checker of the history's model fill in the report.
@@ -213,6 +220,7 @@ fn writer<'a>(
 fn finish(
     subject: &Subject<'_>,
     model: Model,
+    ctx: Option<&Context<'_>>,
     mut report: Report,
     mut coverage: CoverageCheck,
     writer: &SummaryWriter<'_>,
@@ -229,7 +237,11 @@ fn finish(
     }
     report.goals =
         coverage.guarded("goals", || goals::measure(subject.raw, &report)).unwrap_or_default();
-    conclude(report, coverage, writer)
+    let unbroken =
+        ctx.map(|ctx| attempt(|| results::unbroken(ctx, &report, writer.allowances, &coverage)));
+    let unbroken =
+        unbroken.and_then(|all| coverage.noted("promises", all)).unwrap_or_else(results::unchecked);
+    conclude(report, coverage, &unbroken, writer)
 }
 
 /// Findings for the violations that have none, so that each has a signature: causes are sought only in histories of Kafka.

@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::options::Contract;
 use crate::report::Judgement::{Unspecified, Violation};
 use crate::rules::kept::Cases;
-use crate::rules::{Contents, Rule, impossible_answer};
+use crate::rules::{Rule, impossible_answer};
 use perjury_history::{Claim, KeyId};
 use perjury_model::excuses::excuse::{Excuse, Ruling};
 use perjury_model::executions::search::{Opinion, Unsearched};
@@ -120,18 +120,7 @@ pub(crate) fn of_search<'c>(ctx: &Context<'_>, rule: Rule, cases: Cases<'c>) -> 
 
 /// Whether the specification is to be asked about the topic-partitions in which the rules find nothing.
 fn asks_specification(ctx: &Context<'_>) -> bool {
-    ctx.options.asks_for_search() && is_exercised(ctx, &impossible_answer::RULE)
-}
-
-fn is_exercised(ctx: &Context<'_>, rule: &Rule) -> bool {
-    (rule.is_exercised)(&Contents {
-        history: ctx.history,
-        observed: ctx.observed(),
-        ends: &ctx.ends,
-        deletions: &ctx.deletions,
-        config: &ctx.promises.config,
-        around: ctx.around,
-    })
+    ctx.options.asks_for_search() && !ctx.history.is_printed()
 }
 
 /// The cases of each rule that ran. An error is the message of a panic.

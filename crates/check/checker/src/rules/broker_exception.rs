@@ -5,7 +5,7 @@
 //! From the stack traces in the history (see `perjury_model::brokers`). Each class and place is a finding of its own.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
 };
 use crate::catalogue::brokers;
 use crate::context::Context;
@@ -14,7 +14,6 @@ use std::collections::BTreeSet;
 
 pub(crate) const RULE: Rule = Rule {
     entry: &brokers::BROKER_EXCEPTION,
-    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -22,7 +21,6 @@ pub(crate) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |_| true,
     definite: None,
 };
 

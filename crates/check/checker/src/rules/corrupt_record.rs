@@ -9,8 +9,8 @@
 
 use super::description::SENT_TO;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Promise,
-    Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -21,7 +21,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::CORRUPT_RECORD,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Values],
     clock: Clock::None,
@@ -29,7 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    is_exercised: |_| true,
     definite: Some(&[Definite::OwnValue]),
 };
 

@@ -12,9 +12,7 @@
 //! `list-offsets` response, or if a follower that was cut off may have served the poll. There is no former leader where the history
 //! shows all leaders and faults, and none of them can have deposed one.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::context::Context;
 use crate::words::capital;
@@ -28,7 +26,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::DELETED_RECORD_READ,
-    promises: &[Promise::Deletion],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -36,7 +33,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| !has.deletions.is_empty(),
     definite: None,
 };
 

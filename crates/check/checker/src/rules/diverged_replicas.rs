@@ -6,9 +6,7 @@
 //! before it (KIP-101). And an epoch has one leader, which writes each offset once. A case is a pair of batches that breaks either rule,
 //! once for each offset. Dumps that have no batch in common may be of two topics with one name, and are not compared.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::context::Context;
 use perjury_model::rows::Dump;
@@ -17,7 +15,6 @@ use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::DIVERGED_REPLICAS,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -25,9 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| {
-        has.history.printed.dumps.array_windows().any(|[one, other]| one[0].1.key == other[0].1.key)
-    },
     definite: None,
 };
 

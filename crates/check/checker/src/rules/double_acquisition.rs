@@ -6,9 +6,7 @@
 //! has begun to acknowledge it, if no lock can have expired: it came too soon for that, or it has the same count, or the broker confirmed
 //! that one member still held the record after the other had settled it.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::context::Context;
 use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
@@ -16,7 +14,6 @@ use perjury_spec::share::Breach;
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::DOUBLE_ACQUISITION,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Polls, Premise::Logs],
     clock: Clock::None,
@@ -24,7 +21,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| has.has_share_poll(),
     definite: None,
 };
 

@@ -10,8 +10,8 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Promise,
-    Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -27,7 +27,6 @@ use std::cell::LazyCell;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::DUPLICATE,
-    promises: &[Promise::NoDuplicates],
     detect,
     premises: OF_COPIES,
     clock: Clock::None,
@@ -35,7 +34,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Has(Claim::AllProducers),

@@ -15,8 +15,7 @@
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -31,7 +30,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::EARLY_READ,
-    promises: &[Promise::Isolation, Promise::Durability],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::Operations,
@@ -39,7 +37,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -19,8 +19,8 @@
 //! - *Committed without its outputs*: see `missing_outputs`.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since,
-    Tally, Unit, digest, missing_outputs,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
+    Unit, digest, missing_outputs,
 };
 use crate::catalogue::transactions;
 use crate::context::Context;
@@ -34,7 +34,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::EXACTLY_ONCE_VIOLATION,
-    promises: &[Promise::ExactlyOnce],
     detect,
     premises: &[
         Premise::Commits,
@@ -49,7 +48,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    is_exercised: |has| !has.observed.derived.is_empty(),
     definite: None,
 };
 

@@ -16,8 +16,8 @@
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule, Since,
-    Tally, Unit, digest,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally, Unit,
+    digest,
 };
 use crate::catalogue::transactions;
 use crate::context::Context;
@@ -34,7 +34,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::HANGING_TRANSACTION,
-    promises: &[Promise::AtomicTransactions],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -42,11 +41,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| {
-        !has.ends.is_empty()
-            || !has.observed.unstable.is_empty()
-            || has.has_batch(|batch| batch.transactional)
-    },
     definite: None,
 };
 

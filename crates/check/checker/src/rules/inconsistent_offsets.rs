@@ -17,8 +17,8 @@
 
 use super::observe::Observations;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Promise,
-    Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -32,7 +32,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::INCONSISTENT_OFFSETS,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -42,7 +41,6 @@ pub(super) const RULE: Rule = Rule {
         case.rows.iter().all(|row| !matches!(ctx.history.op(*row), Op::Peek | Op::ShareFetch))
     }),
     damage: Damage::Misplaced,
-    is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults)]),
 };
 

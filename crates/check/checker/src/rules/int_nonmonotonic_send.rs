@@ -7,14 +7,13 @@
 //! been acknowledged. If acknowledgements are not durable, both must have been read at their acknowledged offsets. For a
 //! duplicated record, the first copy counts.
 
-use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, jumps};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, jumps};
 use crate::catalogue::order;
 use crate::context::Context;
 use perjury_model::values::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_NONMONOTONIC_SEND,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -22,7 +21,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
-    is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults), Definite::OwnValue, Definite::OneCopy]),
 };
 

@@ -7,8 +7,7 @@
 //! aborted records either (see `aborted_skips`).
 
 use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Rule, Since, aborted_skips,
-    jumps,
+    Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, aborted_skips, jumps,
 };
 use crate::catalogue::order;
 use crate::context::Context;
@@ -16,7 +15,6 @@ use perjury_model::values::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_POLL_SKIP,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -24,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

@@ -5,9 +5,7 @@
 //! One case for each record whose acceptance or rejection was committed with neither a confirmation nor an error, and which is then
 //! delivered again.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::context::Context;
 use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
@@ -15,7 +13,6 @@ use perjury_spec::share::{Delivery, Record, Reply};
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::LOST_ACKNOWLEDGEMENT,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Logs],
     clock: Clock::None,
@@ -23,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| has.history.deliveries.has_failed_acknowledgement(),
     definite: None,
 };
 

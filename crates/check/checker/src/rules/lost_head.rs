@@ -6,9 +6,7 @@
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::context::Context;
 use crate::words::capital;
@@ -18,13 +16,11 @@ use perjury_model::fates::reads::Proof;
 use perjury_model::logs::elections::Reach;
 use perjury_model::logs::starts::{Beginning, Shown};
 use perjury_model::records::{OF_LOSS, Slot};
-use perjury_model::rows::seeks;
 use perjury_model::values::KeyId;
 use rustc_hash::FxHashSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_HEAD,
-    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -32,10 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    is_exercised: |has| {
-        has.ends.iter().any(|ends| ends.beginning.is_some())
-            || (0..has.history.len()).any(|row| seeks(has.history, row))
-    },
     definite: None,
 };
 

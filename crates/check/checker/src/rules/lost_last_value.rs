@@ -7,8 +7,8 @@
 //! durable.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule,
-    Since, Tally, Unit, digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
+    Unit, digest,
 };
 use crate::catalogue::durability;
 use crate::context::Context;
@@ -21,7 +21,6 @@ use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_LAST_VALUE,
-    promises: &[Promise::Compaction],
     detect,
     premises: OF_LOSS,
     clock: Clock::With(|ctx, _| ctx.around.final_read.iter().map(|read| read.begin).collect()),
@@ -29,7 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Missing,
-    is_exercised: |has| has.config.compacted == Some(true),
     definite: None,
 };
 

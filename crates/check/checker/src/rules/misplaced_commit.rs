@@ -12,9 +12,7 @@
 //! An application may commit any offset, for example to read something again, even while its client commits automatically. So a case is
 //! sound only if such a client committed its own position, with no explicit offset.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::context::Context;
 use crate::words::capital;
@@ -29,7 +27,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::MISPLACED_COMMIT,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -44,7 +41,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| !has.observed.accepted.is_empty(),
     definite: None,
 };
 

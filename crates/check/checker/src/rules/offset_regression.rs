@@ -11,8 +11,8 @@
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise,
-    Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -28,7 +28,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::OFFSET_REGRESSION,
-    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -36,7 +35,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Misplaced,
-    is_exercised: |has| !has.ends.is_empty(),
     definite: None,
 };
 

@@ -11,8 +11,8 @@
 
 use super::observe::Observations;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Rule, Since,
+    Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -27,7 +27,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::PHANTOM_READ,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Sends, Premise::Values],
     clock: Clock::None,
@@ -37,7 +36,6 @@ pub(super) const RULE: Rule = Rule {
         case.rows.iter().all(|row| ctx.history.op(*row) != Op::ShareFetch)
     }),
     damage: Damage::Exposed,
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::States(Claim::AllProducers),
         Definite::States(Claim::OneClock),

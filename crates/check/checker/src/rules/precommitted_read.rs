@@ -7,8 +7,8 @@
 //! record with the same value, as when an application puts a record back into its topic.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Rule, Since,
+    Tally,
 };
 use crate::catalogue::transactions;
 use crate::context::Context;
@@ -21,7 +21,6 @@ use perjury_model::values::{Claim, IsolationLevel, KeyId, MopRef};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::PRECOMMITTED_READ,
-    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,
@@ -29,7 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    is_exercised: |has| has.history.has_op(|op| op == Op::Txn),
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),

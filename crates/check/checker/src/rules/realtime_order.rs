@@ -12,7 +12,7 @@
 
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise,
-    Promise, Rule, Since, Tally,
+    Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -22,7 +22,6 @@ use std::cell::LazyCell;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::REALTIME_ORDER,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -30,7 +29,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
     damage: Damage::Misplaced,
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::States(Claim::OneClock),

@@ -8,8 +8,7 @@
 //! `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
 use crate::context::Context;
@@ -18,7 +17,6 @@ use perjury_model::consumers::members::Start;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::REDELIVERY_OUTSIDE_WINDOW,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -33,7 +31,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
-    is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };
 

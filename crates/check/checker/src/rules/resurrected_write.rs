@@ -7,7 +7,7 @@
 //! poll.
 
 use super::gaps;
-use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Rule, Since};
 use crate::catalogue::durability;
 use crate::context::Context;
 use crate::words::capital;
@@ -15,7 +15,6 @@ use perjury_model::fates::passed_over::{Class, Passed};
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::RESURRECTED_WRITE,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -23,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -6,9 +6,7 @@
 //! whose acknowledgement promised that it stays. A case is sound if the files have all that was received, and nothing may have removed the
 //! record.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
 use crate::context::Context;
 use perjury_model::excuses::excuse::{Excuse, Need};
@@ -17,7 +15,6 @@ use perjury_model::values::printed::Remark;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::SKIPPED_RECORD,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -25,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -5,7 +5,7 @@
 //! From what the cluster reported after each fault.
 
 use super::durations::ns;
-use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::context::Context;
 use crate::words::duration;
@@ -13,7 +13,6 @@ use perjury_model::recovery::elections::election_ms;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::SLOW_ELECTION,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -21,7 +20,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |_| true,
     definite: None,
 };
 

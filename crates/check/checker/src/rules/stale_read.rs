@@ -10,8 +10,7 @@
 
 use super::gaps;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since,
-    Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -25,7 +24,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::STALE_READ,
-    promises: &[Promise::Compaction, Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -33,7 +31,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -15,8 +15,7 @@
 //! without any, and is never assigned again; other recorders may have missed its new owner.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Rule,
-    Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::availability;
 use crate::context::Context;
@@ -32,7 +31,6 @@ use std::ops::RangeInclusive;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::STARVED_PARTITION,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[Premise::Polls, Premise::Positions],
     clock: Clock::None,
@@ -40,7 +38,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -5,7 +5,7 @@
 //! From the row that ends the recovery of a run: one case for each task that `facts::recovery` leaves no doubt about. Each kind of task has
 //! its own anomaly, so that a known one hides no other.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_QUORUM, STUCK_REPLICA, UNREADABLE_LOG,
 };
@@ -17,7 +17,6 @@ use perjury_model::values::recovery::Task;
 
 pub(super) const PRODUCER: Rule = Rule {
     entry: &STUCK_PRODUCER,
-    promises: &[Promise::Recovery],
     detect: of_producers,
     premises: &[],
     clock: Clock::None,
@@ -25,19 +24,13 @@ pub(super) const PRODUCER: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| has.history.shows_recovery(),
     definite: None,
 };
 
 pub(super) const CONSUMER: Rule = Rule { entry: &STUCK_CONSUMER, detect: of_consumers, ..PRODUCER };
 pub(super) const GROUP: Rule = Rule { entry: &STUCK_GROUP, detect: of_groups, ..PRODUCER };
 pub(super) const REPLICA: Rule = Rule { entry: &STUCK_REPLICA, detect: of_replicas, ..PRODUCER };
-pub(super) const QUORUM: Rule = Rule {
-    entry: &STUCK_QUORUM,
-    detect: of_quorum,
-    is_exercised: |has| has.history.is_watch() && has.history.shows_recovery(),
-    ..PRODUCER
-};
+pub(super) const QUORUM: Rule = Rule { entry: &STUCK_QUORUM, detect: of_quorum, ..PRODUCER };
 pub(super) const LOG: Rule = Rule { entry: &UNREADABLE_LOG, detect: of_logs, ..PRODUCER };
 
 fn of_logs<'c>(ctx: &'c Context<'c>) -> Cases<'c> {

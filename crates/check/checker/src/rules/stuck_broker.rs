@@ -6,7 +6,7 @@
 //! budget `recovery_ms`, or else after 60 s.
 
 use super::durations::ns;
-use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::brokers;
 use crate::context::Context;
 use crate::words;
@@ -16,7 +16,6 @@ use perjury_model::excuses::excuse::Excuse;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::STUCK_BROKER,
-    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -24,7 +23,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| has.history.has_broker_processes(),
     definite: None,
 };
 

@@ -5,7 +5,7 @@
 //! From each invocation to its completion or the end of the history, without the recorder's stalls.
 
 use super::durations::ns;
-use super::{Case, Cases, Clock, Confirmation, Damage, Description, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::availability;
 use crate::context::Context;
 use crate::words::{self, duration};
@@ -14,7 +14,6 @@ use perjury_model::values::Kind;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::STUCK_CLIENT,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -22,7 +21,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |_| true,
     definite: None,
 };
 

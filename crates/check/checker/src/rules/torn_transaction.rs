@@ -7,20 +7,17 @@
 
 use super::description::Record;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
 };
 use crate::catalogue::transactions;
 use crate::context::Context;
 use perjury_model::fates::losses::excuse;
 use perjury_model::records::{OF_LOSS, Slot};
-use perjury_model::rows::Op;
 use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::TORN_TRANSACTION,
-    promises: &[Promise::AtomicTransactions],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -28,7 +25,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    is_exercised: |has| has.history.has_op(|op| op == Op::Txn),
     definite: None,
 };
 

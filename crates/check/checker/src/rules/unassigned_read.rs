@@ -11,9 +11,7 @@
 //! Nothing is known of a process after an assign without an answer or after a restart, nor of a member after a poll that is not ok, whose
 //! rebalances may be missing. A subscription says nothing by itself: it may name a pattern, and it takes effect with the next rebalance.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::context::Context;
 use crate::words::capital;
@@ -25,7 +23,6 @@ use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::UNASSIGNED_READ,
-    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions],
     clock: Clock::None,
@@ -33,10 +30,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    is_exercised: |has| {
-        !has.observed.ownership.assignments().is_empty()
-            || has.history.has_op(|op| op == Op::Assign)
-    },
     definite: None,
 };
 

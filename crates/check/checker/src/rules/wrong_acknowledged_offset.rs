@@ -6,8 +6,7 @@
 //! the record may have been at that offset and been lost, while an earlier attempt left a copy elsewhere.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Promise, Rule, Since,
-    Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::log;
 use crate::context::Context;
@@ -16,7 +15,6 @@ use perjury_model::values::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::WRONG_ACKNOWLEDGED_OFFSET,
-    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -24,7 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::OwnValue,

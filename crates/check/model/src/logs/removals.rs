@@ -34,16 +34,16 @@ pub struct Keyed {
 
 /// All sends to one record key that happened or may have.
 #[derive(Debug, Default)]
-pub(crate) struct Register {
+pub struct Register {
     /// By offset; those without one come first.
-    pub(crate) sends: Vec<Keyed>,
+    pub sends: Vec<Keyed>,
 }
 
 /// What may be gone.
 #[derive(Debug, Default)]
 pub struct Removals {
     /// For compacted topics: the sends by topic-partition and record key.
-    pub(crate) registers: BTreeMap<(KeyId, String), Register>,
+    pub registers: BTreeMap<(KeyId, String), Register>,
     /// Whether compaction was at work.
     is_compacted: bool,
     /// The topic-partitions that are not compacted although others are.

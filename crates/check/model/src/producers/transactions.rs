@@ -138,10 +138,10 @@ impl Transactions {
     /// Whether a commit of its own producer can have arrived late without any sign: the producer had sent one shortly before, and the
     /// coordinator was applying such requests at that time. Where Perjury has delayed such requests, it has seen them.
     #[must_use]
-    pub fn may_have_unseen_commit(&self, model: &Cluster, own: &Transaction) -> bool {
+    pub fn may_have_unseen_commit(&self, cluster: &Cluster, own: &Transaction) -> bool {
         let since = own.began.map(|time| time.saturating_sub(IN_FLIGHT_NS));
         let mut recent = self.before(own).take_while(|earlier| earlier.ended >= since);
-        model.faults.delaying("EndTxn").next().is_none()
+        cluster.faults.delaying("EndTxn").next().is_none()
             && recent.any(|earlier| earlier.outcome == Kind::Ok)
             && self.is_near_refusal(own)
     }
@@ -159,14 +159,14 @@ impl Transactions {
     #[must_use]
     pub fn late_request(
         &self,
-        model: &Cluster,
+        cluster: &Cluster,
         own: &Transaction,
         is_commit: bool,
         until: OpenUntil,
     ) -> Answer<LateRequest> {
         // Where Perjury has delayed such requests, its own record of them decides.
-        if model.faults.delaying("EndTxn").next().is_some() {
-            let released = self.delivery(model, own, is_commit, until);
+        if cluster.faults.delaying("EndTxn").next().is_some() {
+            let released = self.delivery(cluster, own, is_commit, until);
             return released
                 .map_or(Answer::RuledOut, |row| Answer::Shown(LateRequest::Delivered(row)));
         }
@@ -178,16 +178,27 @@ impl Transactions {
             .map_or(Answer::NotRecorded, |one| Answer::Shown(LateRequest::Unanswered(one.row)))
     }
 
+    /// Whether an EndTxn request that a fault had held back arrived while its producer had a later transaction open.
+    #[must_use]
+    pub fn have_met_late_request(&self, cluster: &Cluster) -> bool {
+        self.all.iter().any(|own| {
+            let until = OpenUntil { row: own.row, time: own.ended };
+            [true, false]
+                .into_iter()
+                .any(|is_commit| self.delivery(cluster, own, is_commit, until).is_some())
+        })
+    }
+
     /// The row in which a fault released such a request.
     fn delivery(
         &self,
-        model: &Cluster,
+        cluster: &Cluster,
         own: &Transaction,
         is_commit: bool,
         until: OpenUntil,
     ) -> Option<usize> {
-        let (invoked, mut delays) = (own.invoked?, model.faults.delaying("EndTxn"));
-        if let Some(requests) = &model.late_ends {
+        let (invoked, mut delays) = (own.invoked?, cluster.faults.delaying("EndTxn"));
+        if let Some(requests) = &cluster.late_ends {
             let (began, until) = (own.began?, until.time?);
             let request = requests.iter().find(|one| {
                 own.process == Some(Process::Client(one.process))

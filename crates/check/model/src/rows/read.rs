@@ -9,7 +9,6 @@ use super::timeline::{Described, FaultTimeline, FinalRead};
 use crate::brokers::builder::{Builder, Recorded};
 use crate::options::Options;
 use perjury_history::note::{FinalReads, Observation, RunNote, RunPhase};
-use perjury_history::recovery::Recovery;
 use perjury_history::witness::Testimony;
 use perjury_history::{Claim, Claims, History, Kind, MopRef, Note, OpError, Process};
 use serde_json::Value;
@@ -119,6 +118,7 @@ impl FaultTimeline {
             Observation::Beginnings { offsets } => self.beginnings.push((row, offsets)),
             Observation::TopicRecreated { topic, id } => self.got_new_id(topic, id),
             Observation::Recovery(recovery) => self.recoveries.push((row, recovery)),
+            Observation::RemoteOffsets(remote) => self.remote = remote,
             other => self.watched.see(row, other),
         }
     }
@@ -184,14 +184,5 @@ impl FaultTimeline {
             }
             RunNote::FailFast { .. } | RunNote::Goals { .. } => {}
         }
-    }
-}
-
-impl Recording<'_> {
-    /// Whether its clients tried to show that they work again after the last fault.
-    pub fn shows_recovery(&self) -> bool {
-        self.other_rows()
-            .filter_map(|row| Recovery::at(self.history, row))
-            .any(|one| !one.is_blocked)
     }
 }

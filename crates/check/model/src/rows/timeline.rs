@@ -6,6 +6,7 @@ use crate::brokers::cluster::Cluster;
 use crate::brokers::faults::Fault;
 use perjury_history::note::Setting;
 use perjury_history::recovery::Recovery;
+use perjury_history::tiers::RemoteOffsets;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The phase in which every topic-partition is read once more from its beginning.
@@ -78,6 +79,8 @@ pub struct FaultTimeline {
     pub witnessed: Witnessed,
     /// What the recorder saw once all faults were healed, with its rows.
     pub recoveries: Vec<(usize, Recovery)>,
+    /// The records that were only in remote storage when the final read began.
+    pub remote: RemoteOffsets,
     /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
     pub(super) deleted: BTreeMap<String, Option<usize>>,
     pub(super) successors: BTreeMap<String, Successor>,

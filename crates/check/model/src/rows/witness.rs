@@ -17,8 +17,8 @@ pub struct Witnessed {
     pub refusals: Vec<(usize, Mismatch)>,
     /// The mismatches in topic-partitions about which a broker sent invalid responses. They say nothing against the client.
     pub misled: Vec<Mismatch>,
-    /// Whether any response was checked against the protocol.
-    pub has_checked_responses: bool,
+    /// How many responses were checked against the protocol.
+    pub checked_responses: u64,
     /// The responses that break the protocol, in the order of their rows.
     pub invalid_responses: Vec<RecordedResponse>,
     /// The responses that are odd, but do no harm.
@@ -116,9 +116,7 @@ impl Witnessed {
             Some(Testimony::Compared { results, missed }) => {
                 self.is_complete = results > 0 && missed == 0
             }
-            Some(Testimony::ResponsesChecked { responses }) => {
-                self.has_checked_responses = responses > 0
-            }
+            Some(Testimony::ResponsesChecked { responses }) => self.checked_responses = responses,
             Some(Testimony::InvalidResponse(response)) if response.defect.is_harmless() => {
                 self.odd_responses.push(response)
             }
@@ -153,7 +151,7 @@ impl Witnessed {
 
     /// Whether the clients' traffic passed the proxy, which captures it.
     pub fn has_traffic(&self) -> bool {
-        self.has_checked_responses || self.is_complete
+        self.checked_responses > 0 || self.is_complete
     }
 
     /// Whether some client received an invalid response.

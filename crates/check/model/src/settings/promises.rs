@@ -267,14 +267,14 @@ impl Promises {
     }
 
     /// Whether records that one producer has in flight together are written in the order in which they were sent.
-    pub(crate) fn keeps_order(&self) -> bool {
+    pub fn keeps_order(&self) -> bool {
         (self.is_idempotent() && self.forgets_producers().is_none())
             || self.config.max_in_flight == Some(1)
             || self.sends_once()
     }
 
     /// After how many milliseconds brokers forget a producer, if it may still be sending a record then.
-    pub(crate) fn forgets_producers(&self) -> Option<i64> {
+    pub fn forgets_producers(&self) -> Option<i64> {
         // Kafka's default is two minutes.
         let tried = self.config.delivery_timeout_ms.unwrap_or(120_000);
         let kept = self.keeps_producers().saturating_sub_unsigned(self.producers.backdated_ms);
