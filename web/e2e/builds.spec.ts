@@ -132,8 +132,9 @@ test("five builds are told in the terminal, in five messages and on the page, an
     .getByTestId("build-grid")
     .getByRole("row", { name: /No duplicates/ })
     .getByRole("cell");
-  const [kept, broken] = [/kept [\d,]+ occasions?/, /broken in [1-3] of \d/];
-  await expect(cells).toHaveText([kept, broken, broken, /did not start/, kept]);
+  // Without faults, only the bug makes producers retry.
+  const broken = /broken in [1-3] of \d/;
+  await expect(cells).toHaveText(["not tested", broken, broken, /did not start/, "not tested"]);
   await expectAccessible(page);
   await shoot(page, "builds");
   await picture(page, "builds");

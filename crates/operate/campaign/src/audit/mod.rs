@@ -51,7 +51,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 use strike::Strike;
-use threats::Threat;
 
 /// The settings that an audit chooses itself.
 pub const DECIDED_BY_AUDIT: [&str; 10] = [
@@ -406,7 +405,7 @@ impl Audit {
         self.outcomes().any(|(turn, one)| {
             // Runs without a late EndTxn may still keep it.
             let is_withdrawn = matches!(one.promises[promise], PromiseResult::NotPromised { .. })
-                && !Threat::LATE_END.came_in(one);
+                && turn.strikes.iter().all(|(_, strike)| strike.action != FaultType::LateRequest);
             one.broken.contains_key(&promise) || (is_withdrawn && turn.tries(promise))
         }) || row::undermined_by(self, promise).is_some()
             || self.lack_for(promise).is_some()

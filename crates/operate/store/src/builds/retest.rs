@@ -45,8 +45,15 @@ impl<'r> Retest<'r> {
     /// Whether this run kept the promises that the finding broke, under the faults that had shown it.
     #[must_use]
     pub fn is_passed_by(&self, run: &RunRecord) -> bool {
-        let is_kept =
-            |promise: &Promise| run.promises.get(promise).is_some_and(PromiseResult::is_kept);
+        let is_kept = |promise: &Promise| match run.promises.get(promise) {
+            Some(result) => result.is_kept(),
+            // A broker that drops connections by itself brings about the retries that it duplicates. Its fix leaves no occasion, so
+            // the same traffic has to do, if it was read back.
+            None if self.needs_no_fault && OF_FAULTS.contains(promise) => {
+                run.promises.get(&Promise::Durability).is_some_and(PromiseResult::is_kept)
+            }
+            None => false,
+        };
         let has_kept = self.promises.iter().all(is_kept)
             && self.faults.iter().all(|kind| run.faults.contains(*kind));
         // The same damage with another signature may be the same bug, whose cause was not proved this time.

@@ -189,3 +189,23 @@ fn a_summary_has_the_results_that_it_knows_and_says_valid_with_loss() {
     assert_eq!(Vec::from_iter(summary.promises), [(Promise::Order, kept)]);
     assert_eq!(Vec::from_iter(summary.faults_witnessed), ["kill"]);
 }
+
+#[test]
+fn a_bug_that_duplicated_records_without_a_fault_is_retested_without_one() {
+    let (signature, anomaly) = ("again".to_owned(), "duplicate".to_owned());
+    let breach = Breach { finding: signature.clone(), anomaly: anomaly.clone(), cases: 1 };
+    let quiet = RunRecord {
+        promises: [(Promise::NoDuplicates, PromiseResult::Broken { by: vec![breach] })].into(),
+        findings: vec![RecordedFinding { signature, anomaly, is_violation: true, title: None }],
+        ..RunRecord::default()
+    };
+    let killed = RunRecord { faults: ["kill".to_owned()].into(), ..quiet.clone() };
+    let is_passed = |shown: &RunRecord, read_back: u64| {
+        let durability = PromiseResult::held(Promise::Durability, read_back);
+        let promises = [(Promise::Durability, durability)].into();
+        let run = RunRecord { is_full_try: true, promises, findings: Vec::new(), ..shown.clone() };
+        perjury_store::Retest::of("again", [shown]).is_passed_by(&run)
+    };
+    assert!(is_passed(&quiet, 30));
+    assert!(!is_passed(&quiet, 0) && !is_passed(&killed, 30));
+}

@@ -1,6 +1,7 @@
 //! A scorecard adds up the results of its runs, and has no opinion of its own on what they kept.
 
 use super::*;
+use crate::audit::threats::Threat;
 use perjury_checker::Verdict;
 
 fn row_after(promise: Promise, show: impl Fn(Workload, &mut Outcome)) -> Row {
