@@ -193,14 +193,13 @@ fn outputs(ctx: &Context<'_>) -> usize {
 }
 
 fn inspected_deletions(ctx: &Context<'_>) -> usize {
-    let (observed, read) = (ctx.observed(), ctx.around.final_read.as_ref());
+    let read = ctx.around.final_read.as_ref();
     let mut asked = BTreeMap::new();
-    for answer in observed.ends.iter().filter(|answer| answer.beginning.is_some()) {
+    for answer in ctx.ends.iter().filter(|answer| answer.beginning.is_some()) {
         let last = asked.entry(&answer.key).or_insert(answer.invoked);
         *last = answer.invoked.max(*last);
     }
-    let confirmed =
-        observed.deletions.iter().filter(|one| one.ended.is_some() && one.below > Some(0));
+    let confirmed = ctx.deletions.iter().filter(|one| one.ended.is_some() && one.below > Some(0));
     confirmed
         .filter(|one| {
             let read = read.filter(|read| read.reached.contains_key(&one.key));
