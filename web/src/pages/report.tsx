@@ -18,6 +18,7 @@ import { Download } from "../components/download";
 import { Ledger } from "../components/ledger";
 import { Live } from "../components/live";
 import { Log } from "../components/log-view";
+import { Promises } from "../components/promises";
 import { Operations } from "../components/op-table";
 import { PreparingNote } from "../components/preparing";
 import { RunContext, type RunInfo } from "../components/run-context";
@@ -27,7 +28,6 @@ import { TimeAxis, Windows } from "../components/time-axis";
 import { Verdict } from "../components/verdict";
 import { isOfApplication } from "../lib/application";
 import { isOfSides } from "../lib/sides";
-import { lookOf } from "../lib/ledger";
 import { observations, step } from "../lib/report";
 import { may } from "../lib/session";
 import { fold, open, place, reveal } from "../lib/state";
@@ -87,9 +87,10 @@ export function ReportPage({ id }: { id: string }) {
     if (isObserved) fold("observations", true);
   }, [isObserved]);
   const [name = id, time = ""] = id.split("/");
+  const verdict = report && (detail.data?.summary.verdict_in_words ?? report.verdict);
   useEffect(() => {
-    document.title = `${report?.verdict ? `${lookOf(report.verdict, report.ledger).word} · ` : ""}${name} · Perjury`;
-  }, [name, report]);
+    document.title = `${verdict ? `${verdict} · ` : ""}${name} · Perjury`;
+  }, [name, verdict]);
   const crumbs = (
     <>
       {!alone && (
@@ -130,6 +131,13 @@ export function ReportPage({ id }: { id: string }) {
     report &&
       !isOfSequences &&
       (!isApplication || report.ledger) && { id: "anomalies", title: "Anomalies", body: <Anomalies report={report} /> },
+    report?.promises && {
+      id: "promises",
+      title: "Promises",
+      folded: true,
+      printed: true,
+      body: <Promises promises={report.promises} />,
+    },
     observed.length > 0 && {
       id: "observations",
       title: "Harmless observations",

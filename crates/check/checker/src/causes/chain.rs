@@ -1,19 +1,18 @@
 //! The steps of a causal chain, each with the event that shows it.
 
 use super::faults::{self, seen_from};
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::index::Slot;
+use crate::context::Context;
 use crate::finding::{Lane, Link, Span, Step};
-use crate::observations::FaultPhrases;
-use crate::observations::{Ends, FIGURES, LEADER_EPOCH, Op, is_client};
-use crate::report::Example;
+use crate::rules::description::Description;
+use crate::sentences::faults::FaultPhrases;
 use crate::words;
-use perjury_history::note::{ClusterNote, Observation};
-use perjury_history::{F, KeyId, Kind, MopRef, Note, Process, ReplicaStep};
 use perjury_model::Period;
-use perjury_model::faults::Fault;
-use perjury_model::log::{LeaderEpoch, PartitionLog, ReplicaEvent};
+use perjury_model::brokers::faults::Fault;
+use perjury_model::brokers::replicas::{LeaderEpoch, PartitionLog, ReplicaEvent};
+use perjury_model::cold::Order;
+use perjury_model::records::Slot;
+use perjury_model::rows::{Ends, FIGURES, LEADER_EPOCH, Op, is_client};
+use perjury_model::values::{KeyId, Kind, MopRef, Process, ReplicaStep};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long after an acknowledgement a fault still belongs to the same chain.
@@ -101,38 +100,38 @@ pub(super) fn did(
     operation(ctx, step, row, node, done, text)
 }
 
-/// The operations that prove an example, each with what it did.
-pub(super) fn of_example(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
-    rows(example).map(|row| of_row(ctx, example, row, None)).collect()
+/// The operations that prove a case, each with what it did.
+pub(super) fn of_operations(ctx: &Context<'_>, case: &Description) -> Vec<Link> {
+    rows(case).map(|row| of_row(ctx, case, row, None)).collect()
 }
 
-/// The links of an example's operations, each with what its operation did with the example's record.
-pub(super) fn of_case(ctx: &Context<'_>, example: &Example) -> Vec<Link> {
-    let known = |row| with_record(ctx, example, row).or_else(|| with_start(ctx, example, row));
-    rows(example).map(|row| of_row(ctx, example, row, known(row))).collect()
+/// The links of a case's operations, each with what its operation did with the case's record.
+pub(super) fn of_case(ctx: &Context<'_>, case: &Description) -> Vec<Link> {
+    let known = |row| with_record(ctx, case, row).or_else(|| with_start(ctx, case, row));
+    rows(case).map(|row| of_row(ctx, case, row, known(row))).collect()
 }
 
-/// Where a member began after an assignment, if that was beyond the example's offset.
-fn with_start(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
-    let (name, offset) = (example.key.as_deref()?, example.offset?);
+/// Where a member began after an assignment, if that was beyond the case's offset.
+fn with_start(ctx: &Context<'_>, case: &Description, row: usize) -> Option<String> {
+    let (name, offset) = (case.partition.as_deref()?, case.offset?);
     let start = ctx.observed().starts.iter().find(|s| s.row == row && s.at.1 == name)?;
-    (example.value.is_some() && offset < start.offset)
+    (case.value.is_some() && offset < start.offset)
         .then(|| format!("began to read {name} at offset {}", start.offset))
 }
 
 pub(super) fn of_row(
     ctx: &Context<'_>,
-    example: &Example,
+    case: &Description,
     row: usize,
     known: Option<String>,
 ) -> Link {
-    let f = ctx.history.f(row);
+    let op = ctx.history.op(row);
     let step = if matches!(ctx.history.op(row), Op::Poll | Op::ShareFetch) {
         Step::Read
     } else {
         Step::Acknowledged
     };
-    let name = example.key.as_deref().unwrap_or_default();
+    let name = case.partition.as_deref().unwrap_or_default();
     let plain = || {
         let done = match (done(ctx, row), ctx.history.op(row)) {
             (done, _) if done != NOTHING => done,
@@ -143,7 +142,7 @@ pub(super) fn of_row(
             _ => format!("called {}", ctx.history.spelling(row)),
         };
         match ctx.history.kind(row) {
-            Kind::Fail if *f == F::Txn => format!("{done}, and its transaction was aborted"),
+            Kind::Fail if op == Op::Txn => format!("{done}, and its transaction was aborted"),
             Kind::Fail
                 if let (Op::Committed, Some(error)) =
                     (ctx.history.op(row), ctx.history.error(row)) =>
@@ -161,15 +160,15 @@ pub(super) fn of_row(
         row,
         None,
         known
-            .or_else(|| of_share_group(ctx, example, row))
+            .or_else(|| of_share_group(ctx, case, row))
             .or_else(|| observed(ctx, name, row))
             .unwrap_or_else(plain),
     )
 }
 
-/// What an operation of a share group did with the example's record.
-pub(super) fn of_share_group(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
-    let (name, offset) = (example.key.as_deref()?, example.offset?);
+/// What an operation of a share group did with the case's record.
+pub(super) fn of_share_group(ctx: &Context<'_>, case: &Description, row: usize) -> Option<String> {
+    let (name, offset) = (case.partition.as_deref()?, case.offset?);
     let partition = ctx.history.deliveries.partitions.get(name)?;
     if let Some((_, start)) = partition.starts.iter().find(|(at, _)| *at == row) {
         return Some(format!(
@@ -188,7 +187,7 @@ pub(super) fn of_share_group(ctx: &Context<'_>, example: &Example, row: usize) -
             };
             Some(format!(
                 "{} offset {offset} of {name}{silence}",
-                crate::observations::done(answer.how)
+                perjury_model::rows::done(answer.how)
             ))
         }
         _ => None,
@@ -209,10 +208,10 @@ fn observed(ctx: &Context<'_>, name: &str, row: usize) -> Option<String> {
         let generation = given.generation.map(|number| format!(" in generation {number}"));
         return Some(format!("was assigned {name}{}", generation.unwrap_or_default()));
     }
-    if let Some(ends) = observed.ends.iter().find(|e| e.row == row && e.key == name) {
+    if let Some(ends) = ctx.ends.iter().find(|e| e.row == row && e.key == name) {
         return Some(format!("was told {} for {name}", figures(ends)));
     }
-    let below = observed.deletions.iter().find(|d| d.ended == Some(row) && d.key == name)?.below?;
+    let below = ctx.deletions.iter().find(|d| d.ended == Some(row) && d.key == name)?.below?;
     Some(format!("deleted the records of {name} below offset {below}"))
 }
 
@@ -223,14 +222,14 @@ pub(super) fn figures(ends: &Ends) -> String {
     words::list(&Vec::from_iter(all.filter_map(|(name, at)| Some(format!("{name} {}", at?)))))
 }
 
-fn with_record(ctx: &Context<'_>, example: &Example, row: usize) -> Option<String> {
-    let (key, value) = (ctx.key_named(example.key.as_deref()?)?, example.value.as_ref()?);
+fn with_record(ctx: &Context<'_>, case: &Description, row: usize) -> Option<String> {
+    let (key, value) = (ctx.key_named(case.partition.as_deref()?)?, case.value.as_ref()?);
     let is_it = |of: KeyId, slot: Slot| of == key && ctx.value(ctx.index.key(key), slot) == *value;
     let (mut wrote, mut read) = (None, None);
     let placed = |of, slot, offset| is_it(of, slot).then(|| ctx.placed(of, slot, offset));
     ctx.index.for_each_write(row, |of, slot, at| wrote = wrote.take().or(placed(of, slot, at)));
     ctx.index.for_each_read(row, |of, slot, at| read = read.take().or(placed(of, slot, at)));
-    let is_txn = *ctx.history.f(row) == F::Txn && ctx.promises.config.transactional != Some(false);
+    let is_txn = ctx.history.op(row) == Op::Txn && ctx.promises.config.transactional != Some(false);
     Some(match (wrote, read, ctx.history.kind(row)) {
         (Some(it), _, Kind::Ok) if is_txn => {
             format!("committed the transaction in which it had written {it}")
@@ -245,9 +244,9 @@ fn with_record(ctx: &Context<'_>, example: &Example, row: usize) -> Option<Strin
     })
 }
 
-/// The rows of an example that appear in a chain.
-fn rows(example: &Example) -> impl Iterator<Item = usize> {
-    example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).take(6)
+/// The rows of a case that appear in a chain.
+fn rows(case: &Description) -> impl Iterator<Item = usize> {
+    case.operations.iter().copied().take(6)
 }
 
 /// What an operation did, as a phrase: "sent 3 records to orders-0 and received offsets 20–31 of orders-2".
@@ -287,16 +286,6 @@ fn done(ctx: &Context<'_>, row: usize) -> String {
     words::list(&to_link)
 }
 
-/// What the node wrote into its log in this row, and when it was read.
-fn line(ctx: &Context<'_>, row: usize) -> Option<(Option<u64>, String)> {
-    let Note::Cluster(ClusterNote { at, seen, .. }) = ctx.history.note(row)? else { return None };
-    match seen {
-        Observation::Replica(said) => Some((at, said.line)),
-        Observation::TopicDiscarded { line, .. } => Some((at, line)),
-        _ => None,
-    }
-}
-
 pub(super) fn of_node(
     ctx: &Context<'_>,
     step: Step,
@@ -305,7 +294,7 @@ pub(super) fn of_node(
     text: String,
 ) -> Link {
     let (node, time, row) = at;
-    let said = line(ctx, row);
+    let said = ctx.history.logged_line(row);
     // Events that one node logged stay in its order.
     let read = said.as_ref().and_then(|(at, _)| i64::try_from((*at)?).ok());
     let (time, op) = (Some(read.unwrap_or(time)), Some(row as u64));
@@ -355,7 +344,7 @@ pub(super) fn cut(ctx: &Context<'_>, key: &str, what: &ReplicaEvent) -> Option<L
 
 /// The faults injected between two times, each node once.
 pub(super) fn faults(ctx: &Context<'_>, from: i64, to: i64) -> Vec<Link> {
-    ctx.model
+    ctx.cluster
         .faults
         .injected_between(from, to.min(from.saturating_add(SAME_STORY_NS)))
         .flat_map(hits)
@@ -403,7 +392,7 @@ pub(super) fn out_of_sync(
 /// The last fault that hit a node between two times. What it ended may be noticed only after it was healed.
 pub(super) fn last_fault(ctx: &Context<'_>, node: i32, from: i64, to: i64) -> Vec<Link> {
     let mut recent =
-        ctx.model.faults.injected_between(from.max(to.saturating_sub(SAME_STORY_NS)), to);
+        ctx.cluster.faults.injected_between(from.max(to.saturating_sub(SAME_STORY_NS)), to);
     recent
         .rfind(|fault| !fault.is_of_frames() && fault.nodes.contains(&node))
         .map_or_else(Vec::new, hits)
@@ -419,14 +408,14 @@ pub(super) fn shared_fault(ctx: &Context<'_>, node: i32, time: i64) -> Vec<Link>
 pub(super) fn fault_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> {
     let had =
         |fault: &Fault| fault.witnessed && !fault.is_of_frames() && fault.nodes.contains(&node);
-    ctx.model.faults.last_during(time, time, had).map(|fault| hit(fault, node))
+    ctx.cluster.faults.last_during(time, time, had).map(|fault| hit(fault, node))
 }
 
 /// The same, if it can have kept the node from fetching. A fault that hits the requests of clients cannot.
 pub(super) fn outage_of(ctx: &Context<'_>, node: i32, time: i64) -> Option<Link> {
     let had =
         |fault: &Fault| fault.witnessed && fault.nodes.contains(&node) && fault.stops_replication();
-    ctx.model.faults.last_during(time, time, had).map(|fault| hit(fault, node))
+    ctx.cluster.faults.last_during(time, time, had).map(|fault| hit(fault, node))
 }
 
 /// The chain with its faults described for the topic-partition that it is about.
@@ -439,16 +428,6 @@ pub(super) fn about(ctx: &Context<'_>, key: Option<&str>, mut chain: Vec<Link>) 
         }
     }
     chain
-}
-
-/// Describes the fault next to an example for the example's topic-partition.
-pub(super) fn name_own_key(ctx: &Context<'_>, example: &mut Example) {
-    let fault = example.fault.and_then(|id| ctx.model.faults.with_id(id));
-    if let Some((fault, key)) = fault.zip(example.key.as_deref())
-        && let Some(own) = seen_from(ctx, key, fault)
-    {
-        example.sentence = example.sentence.replace(&fault.phrase(), &own.phrase());
-    }
 }
 
 /// Sorts the links by time, with each event once.
@@ -469,7 +448,7 @@ pub(super) fn lanes(
     let terms = replicas.map_or(&[][..], PartitionLog::leaders);
     let end = (0..ctx.history.len()).rev().find_map(|row| ctx.history.time(row)).unwrap_or(to);
     let lane = |node: i32| {
-        let mut down = ctx.model.brokers.downtimes(node, Period { from: i64::MIN, to: end });
+        let mut down = ctx.cluster.brokers.downtimes(node, Period { from: i64::MIN, to: end });
         // The end of a process is noticed some time after its kill.
         for Period { from: since, .. } in &mut down {
             let fault = fault_of(ctx, node, *since).and_then(|link| faults::of_link(ctx, &link));
@@ -495,7 +474,7 @@ pub(super) fn lanes(
     };
     let named = chain.iter().filter_map(|link| link.node);
     let brokers = ctx
-        .model
+        .cluster
         .brokers
         .ids()
         .filter(|node| Some(i64::from(*node)) != ctx.history.separate_controller());

@@ -6,23 +6,23 @@
 //! of both copies, these decide. But a producer is right to begin a new epoch once a broker has said that its log lacks the batch.
 //! Retries of a producer that is not idempotent can never be recognised.
 
-use super::case::{CaseToExplain, Record};
+use super::case::CaseToExplain;
 use super::chain::{self, elected, operation};
-use super::loss::Placed;
-use super::provers::PossibleCause;
-use super::{Proof, loss, slots};
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reach};
+use super::loss::{self, Placed};
+use super::proof::{PossibleCause, Proof};
+use super::records::slots;
+use crate::context::Context;
 use crate::finding::{Link, Step};
-use crate::names::cause;
+use crate::reach::{Damage, Reach};
+use crate::rules::description::Record;
 use crate::rules::observe::Observations;
-use perjury_history::note::{ClusterNote, Observation};
-use perjury_history::witness::Mismatch;
-use perjury_history::{KeyId, Note, Process, ReplicaStep, Scalar, StoredEpoch};
-use perjury_model::faults::Fault;
-use perjury_model::log::LeaderEpoch;
+use perjury_model::brokers::faults::Fault;
+use perjury_model::brokers::replicas::LeaderEpoch;
+use perjury_model::cold::Order;
+use perjury_model::records::Slot;
+use perjury_model::values::witness::Mismatch;
+use perjury_model::values::{KeyId, Process, ReplicaStep, Scalar, StoredEpoch};
+use perjury_report::catalogue::causes;
 
 /// Proves why the case's value is at several offsets.
 pub(super) fn prove(
@@ -31,7 +31,7 @@ pub(super) fn prove(
     case: &CaseToExplain<'_>,
 ) -> Option<Proof> {
     let name = case.partition;
-    let (key, &[first, second, ..]) = (case.key?, &case.copies[..]) else { return None };
+    let (key, &[first, second, ..]) = (case.key?, case.copies) else { return None };
     let slot = slots(ctx, key, first, case.value).into_iter().next()?;
     // The copy that was acknowledged is the one that stayed.
     let mut either = [first, second];
@@ -43,7 +43,7 @@ pub(super) fn prove(
     if [first, second].iter().any(|offset| slots(ctx, key, *offset, None).len() > 1) {
         return None;
     }
-    let replicas = ctx.model.logs.of(name)?;
+    let replicas = ctx.cluster.logs.of(name)?;
     let copies = [first, second].map(|offset| (offset, seen.get(key, offset, slot).row()));
     let [(_, Some(one)), (_, Some(two))] = copies else { return None };
     let term = |offset| replicas.last_writer_of(offset);
@@ -65,11 +65,11 @@ pub(super) fn prove(
             "A batch for {name} was sent again and is at offsets {first} and {second}: without idempotence no leader can tell a retry from \
              a new batch."
         );
-        (cause::RETRY_WITHOUT_IDEMPOTENCE, why)
+        (causes::RETRY_WITHOUT_IDEMPOTENCE, why)
     } else if let Some(refusal) = refusal(ctx, case) {
         let (why, restart) = refused_after_restart(ctx, refusal, before, [first, second])?;
         links.extend(restart);
-        (cause::RETRY_REFUSED, why)
+        (causes::RETRY_REFUSED, why)
     } else if let Some((sent, raised)) = raised(ctx, key, slot)
         && let stored = [(first, before.node), (second, after.node)]
             .map(|(offset, node)| stored(ctx, name, &raised, (offset, node)))
@@ -82,7 +82,7 @@ pub(super) fn prove(
             "The client's producer raised its epoch while a batch for {name} was not acknowledged, and sent it again: it is at offsets \
              {first} and {second}, since no leader recognises a retry across epochs."
         );
-        (cause::PRODUCER_EPOCH_RAISED, why)
+        (causes::PRODUCER_EPOCH_RAISED, why)
     } else if is_same_batch == Some(false) {
         // No leader can recognise another sequence number or epoch as a retry.
         return None;
@@ -113,12 +113,12 @@ fn retry_not_recognised(
             "Broker {node} became leader of {name} and wrote a batch a second time, although its log held the batch at offset {first}: it had forgotten the \
              producers' sequence numbers."
         );
-        (cause::PRODUCERS_FORGOTTEN, why)
+        (causes::PRODUCERS_FORGOTTEN, why)
     } else {
         let why = format!(
             "Broker {node} wrote the same batch to {name} twice, at offsets {first} and {second}: it did not recognise the retry."
         );
-        (cause::RETRY_APPENDED_AGAIN, why)
+        (causes::RETRY_APPENDED_AGAIN, why)
     };
     Proof::new(cause, why, name.to_owned(), links).reaching(reach(ctx, case))
 }
@@ -139,7 +139,7 @@ fn same_batch_twice(
     );
     let is_proved = batch.producer >= 0 && is_same_batch(ctx, case, offsets)?;
     is_proved.then(|| {
-        Proof::new(cause::RETRY_APPENDED_AGAIN, why, name.to_owned(), links)
+        Proof::new(causes::RETRY_APPENDED_AGAIN, why, name.to_owned(), links)
             .reaching(reach(ctx, case))
     })
 }
@@ -170,7 +170,7 @@ fn refused_after_restart(
     [first, second]: [i64; 2],
 ) -> Option<(String, Vec<Link>)> {
     let (name, time) = (&*refusal.key, *refusal.times.first()?);
-    let replicas = ctx.model.logs.of(name)?;
+    let replicas = ctx.cluster.logs.of(name)?;
     let term = replicas.leader_at(time).filter(|term| term.start > Some(first))?;
     let restarts = replicas.restarts(term.node, written.time, time);
     let restart = restarts
@@ -215,8 +215,8 @@ pub(super) fn possible_cause(
     seen: &Observations,
     case: &CaseToExplain<'_>,
 ) -> Option<PossibleCause> {
-    (prove(ctx, seen, case)?.cause == cause::PRODUCERS_FORGOTTEN).then(|| {
-        PossibleCause::new(cause::RETRY_APPENDED_AGAIN).reaching(reach(ctx, case)).undermining()
+    (prove(ctx, seen, case)?.cause == causes::PRODUCERS_FORGOTTEN).then(|| {
+        PossibleCause::new(causes::RETRY_APPENDED_AGAIN).reaching(reach(ctx, case)).undermining()
     })
 }
 
@@ -225,17 +225,17 @@ pub(super) fn possibly_overtaken(
     ctx: &Context<'_>,
     case: &CaseToExplain<'_>,
 ) -> Option<PossibleCause> {
-    let (Record { key, slot }, &[first, second, ..]) = (case.record?, &case.copies[..]) else {
+    let (Record { key, slot }, &[first, second, ..]) = (case.record?, case.copies) else {
         return None;
     };
     let table = ctx.index.key(key);
     let (sent, answered) = (table.sent_at(slot)?, table.writer(slot)?);
     let (sent, answered) = (ctx.history.time(sent)?, ctx.history.time(answered)?);
     let holds_back = |fault: &Fault| fault.cost().is_some_and(|cost| cost.delays_requests);
-    ctx.model.faults.last_during(sent, answered, holds_back)?;
+    ctx.cluster.faults.last_during(sent, answered, holds_back)?;
     is_same_batch(ctx, case, [first, second])
         .is_none()
-        .then(|| PossibleCause::new(cause::RETRY_APPENDED_AGAIN).reaching(reach(ctx, case)))
+        .then(|| PossibleCause::new(causes::RETRY_APPENDED_AGAIN).reaching(reach(ctx, case)))
 }
 
 /// The operation that shows a copy, at this offset of the leader's log.
@@ -274,20 +274,10 @@ fn stored(
 ) -> Option<StoredEpoch> {
     let (_, id) = raised.line.as_ref()?.split_once("PID{Id:")?;
     let id: i64 = id.split(',').next()?.parse().ok()?;
-    // Logs are read after the clients have ended.
-    let is_note = |row: &usize| !matches!(ctx.history.process(*row), Some(Process::Client(_)));
-    (0..ctx.history.len()).rev().take_while(is_note).find_map(|row| {
-        match ctx.history.note(row)? {
-            Note::Cluster(ClusterNote {
-                node: of, seen: Observation::StoredEpoch(stored), ..
-            }) if (of, stored.producer_id) == (Some(node), id)
-                && (stored.offsets.0..=stored.offsets.1).contains(&offset)
-                && format!("{}-{}", stored.topic, stored.partition) == name =>
-            {
-                Some(stored)
-            }
-            _ => None,
-        }
+    ctx.history.stored_epochs(node).find(|stored| {
+        stored.producer_id == id
+            && (stored.offsets.0..=stored.offsets.1).contains(&offset)
+            && format!("{}-{}", stored.topic, stored.partition) == name
     })
 }
 
@@ -302,30 +292,20 @@ fn raised(ctx: &Context<'_>, key: KeyId, slot: Slot) -> Option<(Link, Link)> {
     };
     let named = ctx.history.producer(sent);
     let whose = named.and_then(|producer| u32::try_from(producer).ok()).or(own)?;
-    let raised = (sent..ended).find_map(|row| match ctx.history.note(row)? {
-        Note::Cluster(ClusterNote {
-            seen: Observation::ProducerEpoch { producer, reason, line },
-            ..
-        }) if producer == whose => {
-            let because =
-                reason.map_or_else(String::new, |reason| format!(" It had logged: {reason}"));
-            let text = format!("Producer {whose} started a new epoch.{because}");
-            let label = "starts a new producer epoch".to_owned();
-            let (time, op) = (ctx.history.time(row), Some(row as u64));
-            let step = Step::ProducerEpoch;
-            Some(Link {
-                step,
-                time,
-                node: None,
-                process: Some(whose),
-                label,
-                text,
-                op,
-                line: Some(line),
-            })
-        }
-        _ => None,
-    })?;
+    let mut epochs = (sent..ended).filter_map(|row| Some((row, ctx.history.new_epoch(row)?)));
+    let (row, epoch) = epochs.find(|(_, epoch)| epoch.producer == whose)?;
+    let because =
+        epoch.reason.map_or_else(String::new, |reason| format!(" It had logged: {reason}"));
+    let raised = Link {
+        step: Step::ProducerEpoch,
+        time: ctx.history.time(row),
+        node: None,
+        process: Some(whose),
+        label: "starts a new producer epoch".to_owned(),
+        text: format!("Producer {whose} started a new epoch.{because}"),
+        op: Some(row as u64),
+        line: Some(epoch.line),
+    };
     let value = ctx.quoted(table, slot);
     let text = format!("Value {value} was handed to producer {whose} once.");
     let sent = operation(ctx, Step::Acknowledged, sent, None, format!("sends value {value}"), text);

@@ -8,22 +8,21 @@
 use super::case::CaseToExplain;
 use super::chain::{self, elected};
 use super::loss::{self, Placed};
-use super::provers::PossibleCause;
+use super::proof::{PossibleCause, Proof};
+use super::records::slots;
 use super::rollbacks::{self, OFFSETS};
-use super::{Proof, slots};
-use crate::catalogue::brief::Cause;
-use crate::facts::Context;
-use crate::facts::expiry::expired;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::Link;
-use crate::names::cause;
-use crate::observations::period;
-use crate::observations::{Committed, moves, reads_count};
+use crate::reach::{Damage, Reach};
 use crate::rules::observe::Observations;
 use perjury_model::Period;
-use perjury_model::commits::{Commits, Range};
-use perjury_model::leaders::ELECTION_DELAY_NS;
-use perjury_model::log::CoordinatorChange;
+use perjury_model::brokers::leaders::ELECTION_DELAY_NS;
+use perjury_model::brokers::replicas::CoordinatorChange;
+use perjury_model::consumers::commits::{Commits, Range};
+use perjury_model::consumers::expiry::expired;
+use perjury_model::consumers::observed::Committed;
+use perjury_model::rows::{moves, period};
+use perjury_report::catalogue::causes::{self, Cause};
 
 /// How far an in-sync follower's high watermark may lag: `replica.lag.time.max.ms` is 30000 by default.
 const IN_SYNC_LAG_NS: i64 = 30_000_000_000;
@@ -45,15 +44,15 @@ pub(super) fn gone_back(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<P
     }
     let (from, to) = (ctx.history.time(committed)?, ctx.history.time(asked)?);
     let mut links = case.steps_with_record(ctx);
-    let Some(change) = ctx.model.logs.coordinator_change(OFFSETS, from, to) else {
+    let Some(change) = ctx.cluster.logs.coordinator_change(OFFSETS, from, to) else {
         // The commit may have reached a coordinator that was replaced or restarted, or its successor may not have been seen yet.
         let since = ctx.history.time(ctx.invoked(committed)?)?.saturating_sub(ELECTION_DELAY_NS);
-        let is_steady = ctx.model.logs.coordinator_change(OFFSETS, since, from).is_none()
-            && !ctx.model.disturbed_coordinator(OFFSETS, Period { from: since, to });
+        let is_steady = ctx.cluster.logs.coordinator_change(OFFSETS, since, from).is_none()
+            && !ctx.cluster.disturbed_coordinator(OFFSETS, Period { from: since, to });
         let why = "The coordinator did not change, but returned an older commit than the last one that it had accepted.";
         let proof = || {
             Proof::new(
-                cause::OLDER_COMMIT_ANSWERED,
+                causes::OLDER_COMMIT_ANSWERED,
                 why.to_owned(),
                 case.partition.to_owned(),
                 links,
@@ -68,7 +67,7 @@ pub(super) fn gone_back(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<P
     links.push(Link { label: "becomes the coordinator".into(), text, ..elected(ctx, new, "") });
     let cause = lost_in(ctx, &Resumed::of(ctx, case)?, change)?;
     let why = match new.watermark.zip(new.start) {
-        Some((known, end)) if cause == cause::NEW_COORDINATOR_BEHIND => format!(
+        Some((known, end)) if cause == causes::NEW_COORDINATOR_BEHIND => format!(
             "Broker {} took over as coordinator with a high watermark of {known} in {key}, whose log ended at {end}. It \
              answered without the newest commits, which were above that watermark.",
             new.node
@@ -86,9 +85,8 @@ fn lost_in(
     ctx: &Context<'_>,
     resumed: &Resumed<'_>,
     CoordinatorChange { new, .. }: CoordinatorChange<'_>,
-) -> Option<Cause> {
-    let offset = resumed.offset.filter(|offset| resumed.commits.has(*offset, resumed.row));
-    let lost = Vec::from_iter(resumed.commits.lost_by(offset, resumed.row.min(new.row)));
+) -> Option<&'static Cause> {
+    let lost = Vec::from_iter(resumed.commits.lost_by(resumed.commit(), resumed.row.min(new.row)));
     let oldest = lost.iter().filter_map(|commit| ctx.history.time(commit.row)).min();
     match new
         .watermark
@@ -100,13 +98,13 @@ fn lost_in(
         Some(above) => {
             let is_recent =
                 oldest.is_none_or(|oldest| new.time.saturating_sub(oldest) <= IN_SYNC_LAG_NS);
-            (lost.len() as u64 <= above && is_recent).then_some(cause::NEW_COORDINATOR_BEHIND)
+            (lost.len() as u64 <= above && is_recent).then_some(causes::NEW_COORDINATOR_BEHIND)
         }
         // If the log lost its end, the commits may have been there.
         None => {
             let since = Period { from: oldest.unwrap_or(new.time), to: i64::MAX };
-            (!ctx.model.coordinator_truncated(OFFSETS, since))
-                .then_some(cause::COMMITS_LOST_WITH_COORDINATOR)
+            (!ctx.cluster.coordinator_truncated(OFFSETS, since))
+                .then_some(causes::COMMITS_LOST_WITH_COORDINATOR)
         }
     }
 }
@@ -118,7 +116,7 @@ pub(super) fn replaced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pr
     let [given, went_on] = case.pair().filter(|_| rollbacks::during(ctx, case).is_none())?;
     let claims = &ctx.observed().accepted;
     let claimed = claims.iter().find(|c| c.row == went_on && c.at.1 == key).map(|c| c.generation);
-    if claimed.is_none() && !reads_count(ctx.history.f(went_on)) {
+    if claimed.is_none() && !ctx.history.op(went_on).reads() {
         return None;
     }
     ctx.observed().ownership.assigned_in(&key, given)?;
@@ -128,13 +126,13 @@ pub(super) fn replaced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pr
             chain::named(ctx, "consumer", given),
             chain::named(ctx, "consumer", went_on),
         );
-        (cause::REBALANCE_DID_NOT_WAIT, why)
+        (causes::REBALANCE_DID_NOT_WAIT, why)
     } else {
         claimed?;
         let why = format!(
             "The coordinator accepted a commit of {key} from a member of an earlier generation, which no longer owned the partition."
         );
-        (cause::OLD_GENERATION_ACCEPTED, why)
+        (causes::OLD_GENERATION_ACCEPTED, why)
     };
     Some(Proof::new(cause, why, key, case.steps_with_record(ctx)))
 }
@@ -224,13 +222,13 @@ fn moved(
                 "Groups resume one record too late: offset {offset} of {key} was committed as the next one to read, but treated as the \
                  last one processed."
             );
-            (cause::COMMIT_TAKEN_FOR_LAST, why)
+            (causes::COMMIT_TAKEN_FOR_LAST, why)
         }
         (false, true) => {
             let why = format!(
                 "The coordinator stored offset {reply} of {key}, the end of the log, instead of offset {offset}, which a member committed."
             );
-            (cause::END_OF_LOG_COMMITTED, why)
+            (causes::END_OF_LOG_COMMITTED, why)
         }
         _ => return None,
     };
@@ -242,6 +240,8 @@ fn moved(
 struct Resumed<'c> {
     row: usize,
     offset: Option<i64>,
+    /// The lowest position that leads there. A consumer passes the offsets before its first record at which nobody received any.
+    lowest: Option<i64>,
     commits: &'c Commits,
     /// What its group may have committed last.
     committed: Option<Range>,
@@ -264,12 +264,24 @@ impl<'c> Resumed<'c> {
         };
         let (at, since, offset) = answer.or_else(start)?;
         let commits = observed.commits.get(at)?;
-        Some(Resumed { row, offset, commits, committed: commits.between(since, row) })
+        let after_last_received = || {
+            let table = ctx.index.key(case.key.filter(|_| answer.is_none())?);
+            let mut below = (0..table.index_from(offset?)).rev();
+            let last = below.find(|place| table.was_polled(table.picked_at(*place)))?;
+            table.offset_at(last).checked_add(1)
+        };
+        let lowest = after_last_received().or(offset);
+        Some(Resumed { row, offset, lowest, commits, committed: commits.between(since, row) })
     }
 
     /// Whether it resumed at an offset that its group had committed, or as if there were none.
     fn is_at_earlier_commit(&self) -> bool {
-        self.offset.is_none_or(|offset| offset == 0 || self.commits.has(offset, self.row))
+        self.offset.is_none_or(|offset| offset == 0) || self.commit().is_some()
+    }
+
+    /// The offset of that commit.
+    fn commit(&self) -> Option<i64> {
+        self.commits.highest_within(self.lowest?..=self.offset?, self.row)
     }
 }
 
@@ -278,7 +290,8 @@ pub(super) fn possible_causes_ahead(
     ctx: &Context<'_>,
     case: &CaseToExplain<'_>,
 ) -> Option<Vec<PossibleCause>> {
-    let Resumed { row, offset, commits, committed } = Resumed::of(ctx, case)?;
+    let resumed = Resumed::of(ctx, case)?;
+    let Resumed { row, offset, commits, committed, .. } = resumed;
     let (offset, table) = (offset?, ctx.index.key(case.key?));
     let before = table.index_from(offset).checked_sub(1).map(|place| table.picked_at(place));
     let was_sent = before.and_then(|slot| table.sent_at(slot)).is_some_and(|sent| sent < row);
@@ -288,11 +301,15 @@ pub(super) fn possible_causes_ahead(
         .map(|range| Reach::offsets(Damage::Missing, range.low, last));
     let possible = |cause| PossibleCause::new(cause).reaching(skipped);
     let all = [
-        commits.has(last, row).then(|| possible(cause::COMMIT_TAKEN_FOR_LAST)),
+        commits.has(last, row).then(|| possible(causes::COMMIT_TAKEN_FOR_LAST)),
         // The coordinator's replica may lag, so that its end is one record after the commit although the leader's is further.
-        was_sent.then(|| possible(cause::END_OF_LOG_COMMITTED).undermining()),
+        was_sent.then(|| possible(causes::END_OF_LOG_COMMITTED).undermining()),
     ];
-    Some(all.into_iter().flatten().collect())
+    // A commit of unknown outcome may take effect at any time. A position beyond it may still be behind the last confirmed commit.
+    let is_behind =
+        resumed.commit().is_some() && committed.is_some_and(|range| offset < range.high);
+    let behind = is_behind.then(|| possible_causes_behind(ctx, case)).flatten();
+    Some(all.into_iter().flatten().chain(behind.into_iter().flatten()).collect())
 }
 
 /// A position below the commit is an earlier commit, or none at all.
@@ -303,11 +320,11 @@ pub(super) fn possible_causes_behind(
     let (resumed, proof) = (Resumed::of(ctx, case)?, case.promise?);
     let Period { from, to } = period(ctx.history, ctx.began(proof), resumed.row);
     let change =
-        ctx.model.logs.coordinator_change(OFFSETS, from.saturating_sub(ELECTION_DELAY_NS), to);
+        ctx.cluster.logs.coordinator_change(OFFSETS, from.saturating_sub(ELECTION_DELAY_NS), to);
     let mut all = Vec::new();
     if resumed.is_at_earlier_commit() {
         // A coordinator that returns older commits does so after a failover too.
-        all.push(PossibleCause::new(cause::OLDER_COMMIT_ANSWERED).undermining());
+        all.push(PossibleCause::new(causes::OLDER_COMMIT_ANSWERED).undermining());
         all.extend(
             change.and_then(|change| lost_in(ctx, &resumed, change)).map(PossibleCause::new),
         );
@@ -321,7 +338,7 @@ pub(super) fn possible_causes_behind(
             .and_then(|slot| table.writer(slot))
             .is_none_or(|written| written > proof)
         {
-            all.push(PossibleCause::new(cause::COMMIT_TAKEN_FOR_LAST));
+            all.push(PossibleCause::new(causes::COMMIT_TAKEN_FOR_LAST));
         }
         let last = high.saturating_sub(1);
         if case.log(ctx).is_some_and(|log| log.first_without(last, from, to).is_some()) {
@@ -342,5 +359,5 @@ pub(super) fn possibly_not_waited(
     case: &CaseToExplain<'_>,
 ) -> Option<PossibleCause> {
     ctx.observed().ownership.assigned_in(case.partition, case.promise?)?;
-    Some(PossibleCause::new(cause::REBALANCE_DID_NOT_WAIT).undermining())
+    Some(PossibleCause::new(causes::REBALANCE_DID_NOT_WAIT).undermining())
 }

@@ -1,24 +1,23 @@
 //! Causes that a response proves by itself, because it breaks the protocol. What clients made of such a response belongs to it too.
 
-use super::Proof;
 use super::case::CaseToExplain;
-use crate::catalogue::brief::Cause;
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach};
+use super::proof::Proof;
+use crate::context::Context;
 use crate::finding::{Link, Step};
-use crate::names::cause;
-use crate::observations::RecordedResponse;
+use crate::reach::{Damage, Reach};
 use crate::words;
-use perjury_history::responses::Defect;
+use perjury_model::rows::RecordedResponse;
+use perjury_model::values::responses::Defect;
+use perjury_report::catalogue::causes::{self, Cause};
 
-fn cause_of(defect: Defect) -> Option<Cause> {
+fn cause_of(defect: Defect) -> Option<&'static Cause> {
     Some(match defect {
-        Defect::Undecodable => cause::RESPONSE_UNDECODABLE,
-        Defect::WrongAnswer => cause::RESPONSE_MISMATCHES_REQUEST,
-        Defect::MissingOffset => cause::SUCCESS_WITHOUT_OFFSET,
-        Defect::DisorderedBatches => cause::FETCHED_BATCHES_DISORDERED,
-        Defect::DamagedBatch => cause::FETCHED_BATCH_DAMAGED,
-        Defect::OverlappingOffsets => cause::OFFSETS_ACKNOWLEDGED_TWICE,
+        Defect::Undecodable => causes::RESPONSE_UNDECODABLE,
+        Defect::WrongAnswer => causes::RESPONSE_MISMATCHES_REQUEST,
+        Defect::MissingOffset => causes::SUCCESS_WITHOUT_OFFSET,
+        Defect::DisorderedBatches => causes::FETCHED_BATCHES_DISORDERED,
+        Defect::DamagedBatch => causes::FETCHED_BATCH_DAMAGED,
+        Defect::OverlappingOffsets => causes::OFFSETS_ACKNOWLEDGED_TWICE,
         _ => return None,
     })
 }
@@ -26,7 +25,7 @@ fn cause_of(defect: Defect) -> Option<Cause> {
 /// The proof of a case that is an invalid response. It reaches the other cases about the offsets of that response.
 pub(super) fn prove(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Proof> {
     let all = &ctx.around.witnessed.invalid_responses;
-    let own = &all[all.binary_search_by_key(&case.promise?, |one| one.row).ok()?];
+    let own = &all[all.binary_search_by_key(&case.breach?, |one| one.row).ok()?];
     let reach =
         own.response.offsets.iter().flat_map(|&[first, last]| {
             Damage::ALL.map(|damage| Reach::offsets(damage, first, last))

@@ -1,15 +1,15 @@
 //! Cases that the history cannot decide. They make the verdict unknown, and its reason names what would settle them.
 
 use super::coverage::CoverageCheck;
-use super::found::Found;
+use super::judged::Judged;
 use crate::catalogue::{Clause, Entry};
-use crate::facts::Context;
-use crate::facts::excuse::Need;
-use crate::observations::Recording;
+use crate::context::Context;
 use crate::report::ClaimReport;
-use crate::rules::{Clock, Rule};
+use crate::rules::Clock;
 use crate::words;
 use perjury_history::Claim;
+use perjury_model::excuses::excuse::Need;
+use perjury_model::rows::Recording;
 
 impl CoverageCheck {
     /// Adds the reason that the verdict waits for this.
@@ -36,8 +36,9 @@ const ASSUMED: &str = "The order of rows counts as real time. If they were merge
                        client's `host` in its rows.";
 
 /// Says what the verdict on an anomaly takes for granted, or waits for.
-pub(super) fn ask(ctx: &Context<'_>, rule: &Rule, found: &Found, coverage: &mut CoverageCheck) {
-    let (is_timed, is_violated) = (!matches!(rule.clock, Clock::None), found.violations() > 0);
+pub(super) fn ask(ctx: &Context<'_>, found: &Judged<'_>, coverage: &mut CoverageCheck) {
+    let rule = &found.rule;
+    let (is_timed, is_violated) = (!matches!(rule.clock, Clock::None), found.is_violated());
     let is_assumed = is_violated && is_timed && ctx.clocks.are_unix && ctx.clock_doubt.is_none();
     if is_assumed && !coverage.notes.iter().any(|note| note == ASSUMED) {
         coverage.notes.push(ASSUMED.into());
@@ -52,6 +53,11 @@ pub(super) fn ask(ctx: &Context<'_>, rule: &Rule, found: &Found, coverage: &mut 
             None => question(rule.entry, need, cases),
         };
         coverage.waits_for(need, message);
+        let cases = words::counted(cases, "case", "cases");
+        coverage.undecided(
+            rule.entry.name,
+            format!("{cases} of {} cannot be decided.", rule.entry.name),
+        );
     }
 }
 
@@ -106,8 +112,8 @@ pub(super) fn opaque_note(history: &Recording<'_>, row: usize) -> String {
 
 /// Why the verdict is unknown if only a fault of an unknown name explains a case. Ask after all rules.
 pub(crate) fn opaque_fault(ctx: &Context<'_>) -> Option<String> {
-    let row = ctx.model.faults.first_opaque()?;
-    ctx.model.faults.has_rested_on_opaque().then(|| {
+    let row = ctx.cluster.faults.first_opaque()?;
+    ctx.cluster.faults.has_rested_on_opaque().then(|| {
         format!(
             "A case is legal only if the fault `{}` (event {}) stopped or cut off a broker, and that name is not known. Record faults \
              under names such as `kill`, `pause` and `partition`.",

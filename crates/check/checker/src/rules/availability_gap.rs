@@ -4,22 +4,19 @@
 //! # How it is found
 //! From the outages of all topic-partitions (see `facts::outages`): the longest around each fault, and the longest of all.
 
-use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::durations::ns;
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::availability;
-use crate::facts::Context;
-use crate::facts::availability::ms;
-use crate::facts::outages::Outage;
-use crate::observations::ends_producer;
-use crate::report::Example;
+use crate::context::Context;
 use crate::words::{self, duration};
-use perjury_history::F;
-use perjury_model::faults::Fault;
+use perjury_model::brokers::faults::Fault;
+use perjury_model::producers::outages::Outage;
+use perjury_model::recovery::elections::ms;
+use perjury_model::rows::{Op, ends_producer};
 use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::AVAILABILITY_GAP,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -27,16 +24,14 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (outages, limit) = (ctx.outages(), ns(ctx.promises.budgets.gap_ms.unwrap_or(30_000)));
     let of_faults =
-        ctx.model.faults.timeline().iter().map(|fault| (Some(fault), outages.during(fault)));
-    let (mut tally, mut counted) = (Tally::new(ctx, RULE), BTreeSet::new());
+        ctx.cluster.faults.timeline().iter().map(|fault| (Some(fault), outages.during(fault)));
+    let (mut tally, mut counted) = (Tally::new(), BTreeSet::new());
     for (fault, outage) in of_faults.chain([(None, outages.worst())]) {
         if let Some(outage) =
             outage.filter(|outage| ms(outage.ns) > ms(limit) && counted.insert(*outage))
@@ -44,10 +39,21 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(0, None, &[]).weight(-outage.ns), (fault, outage));
         }
     }
-    tally.told(|(fault, outage)| example(ctx, fault, outage))
+    tally.told(
+        move |(fault, outage)| describe(ctx, fault, outage),
+        move |(fault, outage), _| sentence(ctx, fault, outage),
+    )
 }
 
-fn example(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> Example {
+fn describe(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> Description {
+    let ended = fault.and_then(|fault| ended_producer(ctx, fault.id));
+    Description::of_partition(&ctx.key(outage.key()), None)
+        .breach(ended.map(|(row, _)| row))
+        .lasting(outage.ns)
+        .during(fault)
+}
+
+fn sentence(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> String {
     let (key, long) = (ctx.key(outage.key()), duration(outage.ns));
     let mut text = match fault {
         Some(Fault { id, f, .. }) => {
@@ -57,26 +63,22 @@ fn example(ctx: &Context<'_>, fault: Option<&Fault>, outage: Outage) -> Example 
             format!("No send to {key} succeeded for {long}, from {} on.", duration(outage.began()))
         }
     };
-    let fault = fault.map(|fault| fault.id);
-    let ended = fault.and_then(|fault| ended_producer(ctx, fault));
+    let ended = fault.and_then(|fault| ended_producer(ctx, fault.id));
     if let Some((row, code)) = ended {
         let send = words::capital(&ctx.op(row));
         text += &format!(
             " {send} ended with {code}, after which its idempotent producer could not continue."
         );
     }
-    lasting(
-        Example { fault, ..ctx.note(Some(&key), None, ended.map(|(row, _)| row), text) },
-        outage.ns,
-    )
+    text
 }
 
 /// The first send that ended its producer between a fault and the next one: the row of its completion, and the error.
 fn ended_producer<'a>(ctx: &Context<'a>, fault: u64) -> Option<(usize, &'a str)> {
-    let first = ctx.model.faults.with_id(fault)?.row;
-    let next = ctx.model.faults.next_after(first).map_or(ctx.history.len(), |next| next.row);
+    let first = ctx.cluster.faults.with_id(fault)?.row;
+    let next = ctx.cluster.faults.next_after(first).map_or(ctx.history.len(), |next| next.row);
     (first..next).find_map(|row| {
-        let is_send = matches!(ctx.history.f(row), F::Send | F::Txn) && ctx.index.is_data(row);
+        let is_send = matches!(ctx.history.op(row), Op::Send | Op::Txn) && ctx.index.is_data(row);
         let error = ctx.history.error(row).filter(|_| is_send)?;
         ends_producer(error).then_some((row, error.code.as_str()))
     })

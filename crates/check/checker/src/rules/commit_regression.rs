@@ -12,20 +12,20 @@
 //! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::excuse::Excuse;
-use crate::facts::expiry::{expired, may_commit_a_seek, unknown_members};
-use crate::facts::suspicions::commits::low_answer;
-use crate::observations::{Committed, Op};
-use perjury_history::SubVia;
+use crate::context::Context;
+use perjury_model::consumers::expiry::{expired, may_commit_a_seek, unknown_members};
+use perjury_model::consumers::low_offsets::low_answer;
+use perjury_model::consumers::observed::Committed;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::rows::Op;
+use perjury_model::values::SubVia;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::COMMIT_REGRESSION,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -39,8 +39,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
-    provers: &[Prover::OffsetsOverwritten, Prover::CommitBehind, Prover::CoordinatorLog],
-    is_exercised: |has| !has.observed.committed.is_empty(),
     definite: None,
 };
 
@@ -98,7 +96,7 @@ pub(super) fn regression(
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (before, seen) in answers(ctx) {
         if let Some((low, proof, excuse)) = regression(ctx, before, seen) {
             tally.add(
@@ -109,22 +107,17 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(seen, low, proof)| {
+    tally.told(move |(seen, _, proof)| Description::of_partition(&seen.at.1, seen.offset).between(proof, seen.row).fault_at(ctx, seen.row), move |(seen, low, proof), around| {
         let Committed { at: (group, key), row, offset, .. } = seen;
-        let (around, fault) = ctx.fault_around(*row);
-        let returned =
+                let returned =
             offset.map_or_else(|| "no offset at all".into(), |at| format!("offset {at}"));
         let is_answer = ctx.history.op(proof) == Op::Committed;
         let before =
             if is_answer { "An offset fetch had returned" } else { "A client had committed" };
-        let text = format!(
+        format!(
             "{before} offset {low} of {key}{} ({}). Afterwards, {} returned {returned}{around}.",
             super::of_group(group),
             ctx.op(proof),
             ctx.op(*row),
-        );
-        let mut example = ctx.note(Some(key), *offset, [proof, *row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

@@ -4,14 +4,13 @@
 //! # How it is found
 //! The reader of printed files looks each offset up, once it knows which part of a dump may be stale. One case for each printed record.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
-use crate::facts::Context;
-use perjury_history::printed::{HiddenRead, Remark};
+use crate::context::Context;
+use perjury_model::values::printed::{HiddenRead, Remark};
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::CONTROL_RECORD_READ,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Values],
     clock: Clock::None,
@@ -19,13 +18,11 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |has| has.has_batch(|batch| batch.control),
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::MarkerRead(read) = remark else { continue };
         tally.add(
@@ -33,10 +30,8 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (*row, read),
         );
     }
-    tally.told(move |(row, HiddenRead { key, file, offset, .. })| {
-        let text = format!(
+    tally.told(move |(row, HiddenRead {key, offset, ..})| Description::of_partition(key, Some(*offset)).breach(row), move |(_, HiddenRead {key, file, offset, ..}), _| {
+        format!(
             "The reader of {file} received a record at offset {offset} of {key}, where the dump has a transaction marker."
-        );
-        ctx.note(Some(key), Some(*offset), [row], text)
-    })
+        )})
 }

@@ -12,23 +12,20 @@
 //! `list-offsets` response, or if a follower that was cut off may have served the poll. There is no former leader where the history
 //! shows all leaders and faults, and none of them can have deposed one.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::durability;
-use crate::cold::Gather;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::suspicions::ends::former_leader;
-use crate::facts::suspicions::outside::{deleted_read, undone};
-use crate::observations::{Deletion, seeks, unsettles};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::{F, KeyId, Process};
+use perjury_model::cold::Gather;
+use perjury_model::logs::short_logs::former_leader;
+use perjury_model::logs::undone_deletions::{deleted_read, undone};
+use perjury_model::records::Slot;
+use perjury_model::rows::{Deletion, Op, seeks, unsettles};
+use perjury_model::values::{KeyId, Process};
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::DELETED_RECORD_READ,
-    promises: &[Promise::Deletion],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -36,8 +33,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Deletion],
-    is_exercised: |has| !has.observed.deletions.is_empty(),
     definite: None,
 };
 
@@ -49,7 +44,7 @@ struct Deleted(Vec<(usize, (usize, i64))>);
 impl Deleted {
     fn all<'a>(ctx: &'a Context<'_>) -> BTreeMap<&'a str, Deleted> {
         let mut all: BTreeMap<&str, Deleted> = BTreeMap::new();
-        for Deletion { key, below, ended, .. } in &ctx.observed().deletions {
+        for Deletion { key, below, ended, .. } in &ctx.deletions {
             let Some(own) = ended.zip(*below) else { continue };
             let Deleted(before) = all.entry(key).or_default();
             let further = before.last().map(|(_, most)| *most).filter(|most| most.1 > own.1);
@@ -69,9 +64,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 
 /// Answers that put the beginning of a log below a deletion.
 fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (observed, deleted) = (ctx.observed(), Deleted::all(ctx));
-    let mut tally = Tally::new(ctx, RULE);
-    for ends in &observed.ends {
+    let deleted = Deleted::all(ctx);
+    let mut tally = Tally::new();
+    for ends in &ctx.ends {
         let highest =
             deleted.get(ends.key.as_str()).and_then(|all| all.furthest_before(ends.invoked));
         let (Some(beginning), Some((deletion, below))) = (ends.beginning, highest) else {
@@ -89,19 +84,14 @@ fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(ends, beginning, below, deletion)| {
-        let (around, fault) = ctx.fault_around(ends.row);
-        let text = format!(
+    tally.told(move |(ends, beginning, _, deletion)| Description::of_partition(&ends.key, Some(beginning)).between(deletion, ends.row).fault_at(ctx, ends.row), move |(ends, beginning, below, deletion), around| {
+                format!(
             "{} deleted the records of {} below offset {below}; {}, asked afterwards, was told that the log begins at offset \
              {beginning}{around}.",
             capital(&ctx.op(deletion)),
             ends.key,
             ctx.op(ends.row),
-        );
-        let mut example = ctx.note(Some(&ends.key), Some(beginning), [deletion, ends.row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }
 
 /// The rows since which a consumer has held its topic-partitions.
@@ -136,19 +126,19 @@ fn read<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     if by_key.is_empty() {
         return Cases::default();
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut moved: BTreeMap<Process, Held> = BTreeMap::new();
     for row in 0..ctx.history.len() {
         let Some(process) = ctx.history.process(row).filter(|p| p.is_client()) else { continue };
         if !ctx.is_ok(row) {
             continue;
         }
-        match ctx.history.f(row) {
-            F::Assign | F::Subscribe => moved.entry(process).or_default().assign(ctx, row),
+        match ctx.history.op(row) {
+            Op::Assign | Op::Subscribe => moved.entry(process).or_default().assign(ctx, row),
             _ if unsettles(ctx.history.op(row), None) => {
                 moved.entry(process).or_default().keys.clear()
             }
-            F::Poll | F::Txn => {
+            Op::Poll | Op::Txn => {
                 let Some(held) = moved.get(&process) else { continue };
                 // One case for each deletion that a poll went below.
                 let mut found: BTreeMap<(KeyId, (usize, i64)), (Slot, i64)> = BTreeMap::new();
@@ -172,18 +162,13 @@ fn read<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             _ => {}
         }
     }
-    tally.told(move |(id, slot, offset, (deletion, below), since, row)| {
-        let (around, fault) = ctx.fault_around(row);
-        let key = ctx.key(id);
-        let text = format!(
+    tally.told(move |(id, slot, offset, (deletion, _), since, row)| {let assigned = ctx.history.pair(since).unwrap_or(since);
+Description::of_record(ctx, id, slot, Some(offset)).promise(deletion).also([assigned]).breach(row).fault_at(ctx, row)}, move |(id, slot, offset, (deletion, below), _, row), around| {
+                let key = ctx.key(id);
+        format!(
             "{} deleted the records of {key} below offset {below}; {}, whose consumer was assigned afterwards, still received {}{around}.",
             capital(&ctx.op(deletion)),
             ctx.op(row),
             ctx.placed(id, slot, Some(offset)),
-        );
-        let assigned = ctx.history.pair(since).unwrap_or(since);
-        let mut example = ctx.example(id, slot, Some(offset), [deletion, assigned, row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

@@ -3,17 +3,17 @@
 //!
 //! # How it is found
 //! By the states of each record (`perjury_spec::share`): one case for each delivery that returns before the member with the previous one
-//! has begun to acknowledge it, and so soon that neither a lock nor a request can have timed out.
+//! has begun to acknowledge it, if no lock can have expired: it came too soon for that, or it has the same count, or the broker confirmed
+//! that one member still held the record after the other had settled it.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
-use crate::facts::Context;
-use crate::facts::sharing::{self, Shared};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
+use crate::context::Context;
+use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
 use perjury_spec::share::Breach;
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::DOUBLE_ACQUISITION,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Polls, Premise::Logs],
     clock: Clock::None,
@@ -21,14 +21,12 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |has| has.has_share_poll(),
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
-    for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
+    let mut tally = Tally::new();
+    for (Shared { key, offset, sent, .. }, breach, excuse) in share_groups::breaches(ctx) {
         let Breach::HeldTwice(first, second) = breach else { continue };
         let rows = [sent, first.row, second.row];
         tally.add(
@@ -36,8 +34,6 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (key, offset, rows),
         );
     }
-    tally.told(move |(key, offset, rows @ [_, first, second])| {
-        let text = format!("Two members held offset {offset} of {key} at once, from {} and {}, before its lock could expire.", ctx.op(first), ctx.op(second));
-        ctx.note(Some(key), Some(offset), rows, text)
-    })
+    tally.told(move |(key, offset, rows @ [_, first, second])| Description::of_partition(key, Some(offset)).also([rows[0]]).between(first, second), move |(key, offset, [_, first, second]), _| {
+        format!("Two members held offset {offset} of {key} at once, from {} and {}, before its lock could expire.", ctx.op(first), ctx.op(second))})
 }

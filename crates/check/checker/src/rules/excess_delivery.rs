@@ -1,19 +1,18 @@
 //! # What it is
-//! A share group delivers a record that has used up its deliveries (KIP-932).
+//! A share group delivers a record that has used up its deliveries, or does not count a delivery (KIP-932).
 //!
 //! # How it is found
-//! By the states of each record (`perjury_spec::share`): one case for each record with a delivery count above the limit, or with a delivery
-//! after as many confirmed releases as the limit.
+//! By the states of each record (`perjury_spec::share`): one case for each record with a delivery count above the limit, with a delivery
+//! after as many confirmed releases as the limit, or with a count that did not rise after a confirmed release.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
-use crate::facts::Context;
-use crate::facts::sharing::{self, Shared};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
+use crate::context::Context;
+use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
 use perjury_spec::share::Breach;
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::EXCESS_DELIVERY,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Polls, Premise::Logs],
     clock: Clock::None,
@@ -21,25 +20,36 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |has| has.has_share_poll(),
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
-    for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
-        let Breach::BeyondLimit(one) = breach else { continue };
+    let mut tally = Tally::new();
+    for (Shared { key, offset, sent, .. }, breach, excuse) in share_groups::breaches(ctx) {
+        let (released, one) = match breach {
+            Breach::BeyondLimit(one) => (None, one),
+            Breach::Uncounted(released, one) => (Some(released), one),
+            _ => continue,
+        };
+        let confirmed = released.and_then(|own| Some((own.answer?.ended?.0, own.count)));
+        let rows = [confirmed.map_or(sent, |(row, _)| row), one.row];
         tally.add(
-            Case::new(one.row, ctx.key_named(key), &[sent, one.row])
-                .offset(Some(offset))
-                .excuse(excuse),
-            (key, offset, sent, one),
+            Case::new(one.row, ctx.key_named(key), &rows).offset(Some(offset)).excuse(excuse),
+            (key, offset, rows, confirmed.map(|(_, count)| count), one.count),
         );
     }
-    tally.told(move |(key, offset, sent, one)| {
-        let (limit, poll) = (sharing::limits(ctx).deliveries, ctx.op(one.row));
-        let text = format!("Offset {offset} of {key} had used up its deliveries (group.share.delivery.count.limit={limit}), and {poll} received it again with the count {}.", one.count);
-        ctx.note(Some(key), Some(offset), [sent, one.row], text)
-    })
+    tally.told(
+        move |(key, offset, [first, poll], released, _)| {
+            let case = Description::of_partition(key, Some(offset));
+            if released.is_some() { case.promise(first) } else { case.send(first) }.breach(poll)
+        },
+        move |(key, offset, [first, poll], released, count), _| {
+            let (limit, poll) = (share_groups::limits(ctx).deliveries, ctx.op(poll));
+            let before = match released {
+                Some(own) => format!("was released by {} with the delivery count {own}", ctx.op(first)),
+                None => format!("had used up its deliveries (group.share.delivery.count.limit={limit})"),
+            };
+            format!("Offset {offset} of {key} {before}, and {poll} received it again with the count {count}.")
+        },
+    )
 }

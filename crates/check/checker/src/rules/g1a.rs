@@ -9,24 +9,22 @@
 //! is at more offsets than they can explain. A tombstone is a case only at the offset that a failed operation got for it.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally, Unit, digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Rule, Since,
+    Tally, Unit, digest,
 };
 use crate::catalogue::transactions;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::{Excuse, Lookalike};
-use crate::facts::index::{Sign, Slot};
-use crate::facts::suspicions::writes::{Writer, failed_read};
-use crate::facts::trace::outcome;
-use crate::report::Example;
-use perjury_history::{Claim, KeyId, Kind, MopRef};
+use crate::context::Context;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::{Excuse, Lookalike};
+use perjury_model::excuses::writes::{Writer, failed_read};
+use perjury_model::executions::traces::outcome;
+use perjury_model::records::{Sign, Slot};
+use perjury_model::values::{Claim, KeyId, Kind, MopRef};
 use perjury_spec::trace::Outcome;
 use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::G1A,
-    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,
@@ -34,8 +32,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Exposed,
-    provers: &[Prover::MissedMarker, Prover::Markers, Prover::CoordinatorLog],
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),
@@ -69,7 +65,7 @@ fn is_divided(ctx: &Context<'_>, row: usize) -> bool {
         let is_such = |mop| matches!(mop, MopRef::Send { done, .. } if done == answered);
         ctx.history.mops(row).any(is_such)
     };
-    !ctx.promises.atomic(ctx.history.f(row)) && has(true) && has(false)
+    !ctx.promises.atomic(ctx.history.op(row)) && has(true) && has(false)
 }
 
 /// The sends of all values that were read although a send of theirs had failed.
@@ -126,7 +122,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 }
 
 fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let sends = sends(ctx);
     if sends.is_empty() {
         return Cases::default();
@@ -156,7 +152,7 @@ fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             let writer = Writer {
                 outcome: failed.map_or(Outcome::Fail, |row| outcome(ctx, row)),
                 is_transaction: !of.is_answered
-                    && failed.is_some_and(|row| ctx.promises.atomic(ctx.history.f(row))),
+                    && failed.is_some_and(|row| ctx.promises.atomic(ctx.history.op(row))),
                 is_answered: of.is_answered,
             };
             let excuse =
@@ -188,29 +184,29 @@ fn of_sends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         });
     }
-    tally.told(move |case| example(ctx, case))
+    tally.told(move |case| describe(ctx, case), move |case, around| sentence(ctx, case, around))
 }
 
 /// The reader, what it read where, and the send that failed.
 type Details = (usize, KeyId, Slot, Option<i64>, Option<usize>);
 
-fn example(ctx: &Context<'_>, (reader, id, slot, offset, writer): Details) -> Example {
+fn describe(ctx: &Context<'_>, (reader, id, slot, offset, writer): Details) -> Description {
+    Description::of_record(ctx, id, slot, offset).send(writer).breach(reader).fault_at(ctx, reader)
+}
+
+fn sentence(
+    ctx: &Context<'_>,
+    (reader, id, slot, offset, writer): Details,
+    around: &str,
+) -> String {
     let failed = match writer {
         Some(row) => {
             let error = ctx.history.error(row).map(|e| format!(" ({})", e.code));
-            let is_atomic = ctx.promises.atomic(ctx.history.f(row));
+            let is_atomic = ctx.promises.atomic(ctx.history.op(row));
             let how = if is_atomic { "did not commit" } else { "failed" };
             format!("{}, which wrote it, {how}{}", ctx.op(row), error.unwrap_or_default())
         }
         None => "its send had failed".into(),
     };
-    let (around, fault) = ctx.fault_around(reader);
-    let text = format!(
-        "{} {}{around}, although {failed}.",
-        ctx.read_by(reader),
-        ctx.placed(id, slot, offset),
-    );
-    let mut example = ctx.example(id, slot, offset, writer.into_iter().chain([reader]), text);
-    example.fault = fault;
-    example
+    format!("{} {}{around}, although {failed}.", ctx.read_by(reader), ctx.placed(id, slot, offset),)
 }

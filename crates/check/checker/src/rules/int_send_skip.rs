@@ -4,13 +4,12 @@
 //! # How it is found
 //! The walk compares neighbours of the sends of one operation.
 
-use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, jumps};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Rule, Since, jumps};
 use crate::catalogue::order;
-use crate::facts::Context;
+use crate::context::Context;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_SEND_SKIP,
-    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -18,11 +17,9 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    jumps::sends(ctx, RULE, &ctx.walk.int_send_skip)
+    jumps::sends(ctx, &ctx.walk.int_send_skip)
 }

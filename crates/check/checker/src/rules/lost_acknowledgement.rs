@@ -5,17 +5,14 @@
 //! One case for each record whose acceptance or rejection was committed with neither a confirmation nor an error, and which is then
 //! delivered again.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
-use crate::facts::Context;
-use crate::facts::sharing::{self, Shared};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
+use crate::context::Context;
+use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
 use perjury_spec::share::{Delivery, Record, Reply};
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::LOST_ACKNOWLEDGEMENT,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Logs],
     clock: Clock::None,
@@ -23,14 +20,13 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Acknowledgement],
-    is_exercised: |has| has.history.deliveries.has_failed_acknowledgement(),
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
-    for Shared { key, offset, record: Record { deliveries, .. }, .. } in sharing::records(ctx) {
+    let mut tally = Tally::new();
+    for Shared { key, offset, record: Record { deliveries, .. }, .. } in share_groups::records(ctx)
+    {
         let unreported = |one: &Delivery| {
             Some((
                 one.row,
@@ -45,11 +41,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(case, (key, offset, rows));
         }
     }
-    tally.told(move |(key, offset, rows @ [_, ended, again])| {
+    tally.told(move |(key, offset, rows @ [_, ended, again])| Description::of_partition(key, Some(offset)).also([rows[0]]).between(ended, again), move |(key, offset, [_, ended, again]), _| {
         let (ended, again) = (ctx.op(ended), ctx.op(again));
-        let text = format!(
+        format!(
             "The client reported no outcome for offset {offset} of {key} in {ended}, and {again} received that record again."
-        );
-        ctx.note(Some(key), Some(offset), rows, text)
-    })
+        )})
 }

@@ -4,9 +4,9 @@
 //! Each file defines what a case is and how cases are found. The texts for users are in the catalogue.
 
 mod aborted_skips;
-mod about;
+pub(crate) mod about;
 mod availability_gap;
-mod basis;
+
 mod broker_crash;
 pub(crate) mod broker_exception;
 pub(crate) mod cases;
@@ -17,6 +17,8 @@ mod control_record_read;
 mod corrupt_record;
 pub(crate) mod cycles;
 mod deleted_record_read;
+pub(crate) mod dependencies;
+pub(crate) mod description;
 mod descriptor;
 mod diverged_replicas;
 mod double_acquisition;
@@ -39,6 +41,7 @@ mod int_poll_skip;
 mod int_send_skip;
 mod invalid_response;
 mod jumps;
+pub(crate) mod kept;
 mod lost_acknowledgement;
 mod lost_head;
 mod lost_last_value;
@@ -80,22 +83,21 @@ mod unseen;
 mod wrong_acknowledged_offset;
 mod wrong_offset_for_time;
 mod zombie_commit;
-mod zombie_write;
+pub(crate) mod zombie_write;
 
 pub(crate) use about::Unit;
-pub(crate) use descriptor::{Clock, Contents, Definite, Prover, Rule};
+pub(crate) use descriptor::{Clock, Confirmation, Definite, Rule};
 
 use self::about::{About, digest};
-pub(crate) use self::cases::TICK_NS;
-use self::cases::{Case, Cases, Tally};
-use self::descriptor::Confirmation;
-use crate::facts::Context;
-use crate::facts::premises::Premise;
-use crate::facts::reach::Damage;
-use crate::facts::terms::Since;
-use crate::observations::Field;
-use perjury_history::KeyId;
-use perjury_report::promise::Promise;
+use self::cases::Case;
+use self::description::{Description, Particulars};
+use self::kept::{Cases, Tally};
+use crate::context::Context;
+use crate::reach::Damage;
+use perjury_model::logs::terms::Since;
+use perjury_model::records::Premise;
+use perjury_model::rows::Field;
+use perjury_model::values::KeyId;
 
 /// Every rule but those of cycles, which [one search](cycles::search) finds together, and [`impossible_answer`], which comes last.
 pub(crate) static RULES: &[Rule] = &[
@@ -169,21 +171,6 @@ pub(crate) static RULES: &[Rule] = &[
     stuck::REPLICA,
     excess_delivery::RULE,
 ];
-
-/// The promises that the rule of this anomaly names; none if it is not one of Kafka's.
-pub fn promises(anomaly: &str) -> &'static [Promise] {
-    if crate::catalogue::sequences::ANOMALIES.iter().any(|entry| entry.name == anomaly) {
-        return &[Promise::CorrectAnswers];
-    }
-    let listed =
-        RULES.iter().chain([&impossible_answer::RULE]).find(|rule| rule.entry.name == anomaly);
-    let of_cycles = || {
-        crate::catalogue::entry(anomaly)
-            .filter(|entry| entry.clause.is_of_clusters())
-            .map(cycles::rule)
-    };
-    listed.copied().or_else(of_cycles).map_or(&[], |rule| rule.promises)
-}
 
 /// Whether invocations and completions give the order of these sends. A trace has no other.
 fn are_ordered_by_rows(ctx: &Context<'_>, case: &Case<'_>) -> bool {

@@ -5,17 +5,16 @@
 //! # How it is found
 //! From the sends that were invoked after the last heal. If none succeeded, there must have been ten.
 
-use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Rule, Since, Tally};
+use super::durations::ns;
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::availability;
-use crate::facts::Context;
-use crate::facts::availability::ms;
-use crate::facts::recovery::listed_from;
+use crate::context::Context;
 use crate::words::{self, duration};
+use perjury_model::recovery::elections::ms;
+use perjury_model::recovery::stalls::listed_from;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::NEVER_RECOVERED,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -23,8 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 
@@ -32,23 +29,27 @@ const TRIES_MIN: u64 = 10;
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let limit_ms = listed_from(ctx, ctx.promises.budgets.recovery_ms);
-    let Some((healed, limit_ms)) = ctx.progress.healed.zip(limit_ms) else {
+    let Some((healed, limit_ms)) = ctx.progress().healed.zip(limit_ms) else {
         return Cases::default();
     };
-    let (progress, mut tally) = (ctx.progress, Tally::new(ctx, RULE));
+    let (progress, mut tally) = (ctx.progress(), Tally::new());
     let until = progress.first_ok.or(progress.last_try.filter(|_| progress.tries >= TRIES_MIN));
     let took = until.map_or(0, |until| ctx.around.between(healed, until));
     if ms(took) > ms(ns(limit_ms)) {
         tally.add(Case::new(0, None, &[]), took);
     }
-    tally.told(move |took| {
-        let (tries, long) = (words::counted(progress.tries, "send", "sends"), duration(took));
-        let text = match progress.first_ok {
-            Some(_) => format!("After the last heal it took {long} until a send succeeded."),
-            None => {
-                format!("After the last heal {tries} were tried for {long}, and none succeeded.")
+    tally.told(
+        move |took| Description::default().lasting(took),
+        move |took, _| {
+            let (tries, long) = (words::counted(progress.tries, "send", "sends"), duration(took));
+            match progress.first_ok {
+                Some(_) => format!("After the last heal it took {long} until a send succeeded."),
+                None => {
+                    format!(
+                        "After the last heal {tries} were tried for {long}, and none succeeded."
+                    )
+                }
             }
-        };
-        lasting(ctx.note(None, None, [], text), took)
-    })
+        },
+    )
 }

@@ -11,25 +11,21 @@
 //! by invocation. Such a case is sound if the producer must preserve that order, and the first copies of the two records do not.
 //! It is sound only with the claim `send-order`: threads that share a producer need not enqueue in the order of their invocations.
 
-use super::{
-    Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule, Since, jumps,
-};
+use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, jumps};
 use crate::catalogue::order;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::{Excuse, Lookalike};
-use crate::facts::index::Slot;
-use crate::facts::suspicions::writes::overtaken;
-use crate::facts::walk::Jump;
-use crate::observations::Field;
+use crate::context::Context;
 use crate::options::Contract;
-use perjury_history::Claim;
-use perjury_history::{KeyId, Kind};
+use perjury_model::consumers::walk::Jump;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::{Excuse, Lookalike};
+use perjury_model::producers::excuses::overtaken;
+use perjury_model::records::Slot;
+use perjury_model::rows::Field;
+use perjury_model::values::{Claim, KeyId, Kind};
 use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::NONMONOTONIC_SEND,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -37,8 +33,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
     damage: Damage::Misplaced,
-    provers: &[Prover::BatchOrder],
-    is_exercised: |_| true,
     definite: Some(&[Definite::Keeps(Claim::AllFaults), Definite::OwnValue]),
 };
 
@@ -46,11 +40,11 @@ const CONCURRENT: &str = "The two sends were concurrent. If different threads ma
                           first.";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut all = ctx.walk.send_back.clone();
+    let mut all = Vec::new();
     if ctx.options.contract == Contract::Kafka {
         in_flight(ctx, &mut all);
     }
-    jumps::sends(ctx, RULE, &all)
+    jumps::sends(ctx, &ctx.walk.send_back).and(jumps::sends(ctx, all))
 }
 
 /// Compares each acknowledged record with the one that its producer sent before, in another operation that had not ended.

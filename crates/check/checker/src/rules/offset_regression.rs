@@ -11,25 +11,23 @@
 //! stable offset beyond a record whose transaction's commit was invoked only afterwards (`commit_at`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::index::Slot;
-use crate::facts::suspicions::ends::{behind_a_transaction, former_leader};
-use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
-use crate::report::Example;
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::{IsolationLevel, KeyId};
-use perjury_model::leaders::Failover;
-use serde_json::json;
+use perjury_model::brokers::leaders::Failover;
+use perjury_model::cold::Order;
+use perjury_model::excuses::event::Event;
+use perjury_model::logs::short_logs::{behind_a_transaction, former_leader};
+use perjury_model::records::Slot;
+use perjury_model::rows::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
+use perjury_model::values::{IsolationLevel, KeyId};
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::OFFSET_REGRESSION,
-    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -37,8 +35,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Misplaced,
-    provers: &[Prover::Leader, Prover::Markers, Prover::AnswerBeforeLoss],
-    is_exercised: |has| !has.observed.ends.is_empty(),
     definite: None,
 };
 
@@ -46,17 +42,17 @@ type Details<'a> = (&'a Ends, &'a Ends, usize);
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut by_key: BTreeMap<&str, Vec<&Ends>> = BTreeMap::new();
-    for ends in &ctx.observed().ends {
+    for ends in &ctx.ends {
         by_key.entry(&ends.key).or_default().push(ends);
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for ends in by_key.values() {
         for figure in 0..FIGURES.len() {
             backwards(ctx, ends, figure, &mut tally);
         }
     }
     tally
-        .told(move |case| example(ctx, case))
+        .told(move |case| describe(ctx, case), move |case, around| sentence(ctx, case, around))
         .before(beyond(ctx))
         .before(ahead(ctx))
         .before(moved_starts(ctx))
@@ -74,10 +70,10 @@ struct Latest {
 /// Answers that were ahead of the log: ends beyond records that were sent afterwards, and last stable offsets beyond records that were
 /// committed afterwards.
 fn ahead<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut losses = BTreeMap::new();
     let mut known: BTreeMap<KeyId, [Vec<Latest>; 2]> = BTreeMap::new();
-    for answer in &ctx.observed().ends {
+    for answer in &ctx.ends {
         let Some(id) = ctx.key_named(&answer.key) else { continue };
         let [sent, committed] = known.entry(id).or_insert_with(|| latest(ctx, id));
         let later = |all: &[Latest], figure: Option<i64>, now: Option<i64>| {
@@ -119,22 +115,16 @@ fn ahead<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(answer, id, figure, latest, what)| {
-        let (around, fault) = ctx.fault_around(answer.row);
+    tally.told(move |(answer, _, figure, latest, _)| Description::of_partition(&answer.key, Some(figure.unwrap_or_default())).between(answer.row, latest.writer).fault_at(ctx, answer.row), move |(answer, id, figure, latest, what), around| {
         let figure = figure.unwrap_or_default();
         let (slot, offset) = latest.record;
-        let text = format!(
+        format!(
             "{} was told that everything of {} below offset {figure} is there{around}, but {} with {} {what} only afterwards.",
             capital(&ctx.op(answer.row)),
             answer.key,
             ctx.op(latest.writer),
             ctx.placed(id, slot, Some(offset)),
-        );
-        let rows = [answer.row, latest.writer];
-        let mut example = ctx.note(Some(&answer.key), Some(figure), rows, text);
-        example.fault = fault;
-        example
-    })
+        )})
 }
 
 /// By offset, what came last of the records up to there: the send of one, by its row, and the commit of one, by its time.
@@ -160,7 +150,7 @@ fn latest(ctx: &Context<'_>, id: KeyId) -> [Vec<Latest>; 2] {
 
 /// Starts beyond a record that only compaction may have removed. That loses no record, but a consumer at its offset is reset.
 fn moved_starts<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (id, key) in ctx.index.keys().filter(|_| ctx.promises.config.compacted == Some(true)) {
         for start in ctx.beginnings().reported(id) {
             let Some(place) = key.index_from(start.offset).checked_sub(1) else { continue };
@@ -178,21 +168,19 @@ fn moved_starts<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
         }
     }
-    tally.told(|(id, start)| {
-        let (key, (around, fault)) = (ctx.key(id), ctx.fault_around(start.row));
-        let text = format!(
+    tally.told(move |(id, start)| Description::of_partition(&ctx.key(id), Some(start.offset)).breach(start.row).fault_at(ctx, start.row), move |(id, start), around| {
+        let key = ctx.key(id);
+        format!(
             "The cluster said that {key} begins at offset {}{around}, but compaction leaves the beginning of a log where it is.",
             start.offset
-        );
-        Example { fault, ..ctx.note(Some(&key), Some(start.offset), [start.row], text) }
-    })
+        )})
 }
 
 /// Ends that the log never reached.
 fn beyond<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut ends: BTreeMap<&str, Option<i64>> = BTreeMap::new();
-    for answer in &ctx.observed().ends {
+    for answer in &ctx.ends {
         let end =
             ends.entry(&answer.key).or_insert_with(|| ctx.end_of(ctx.key_named(&answer.key)?));
         let figure = answer.figures[HIGH_WATERMARK].or(answer.figures[0]).max(answer.beginning);
@@ -205,18 +193,13 @@ fn beyond<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(answer, figure, end)| {
-        let (around, fault) = ctx.fault_around(answer.row);
-        let text = format!(
+    tally.told(move |(answer, figure, _)| Description::of_partition(&answer.key, Some(figure)).breach(answer.row).fault_at(ctx, answer.row), move |(answer, figure, end), around| {
+                format!(
             "{} was told that {} {} at offset {figure}{around}, but the log never went beyond offset {end}.",
             capital(&ctx.op(answer.row)),
             answer.key,
             if answer.beginning == Some(figure) { "begins" } else { "ends" },
-        );
-        let mut example = ctx.note(Some(&answer.key), Some(figure), [answer.row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }
 
 /// The `isolation.level` of the query, if it matters and is known.
@@ -231,7 +214,7 @@ fn backwards<'a>(
     ctx: &Context<'_>,
     ends: &[&'a Ends],
     figure: usize,
-    tally: &mut Tally<'a, Details<'a>>,
+    tally: &mut Tally<Details<'a>>,
 ) {
     let mut asked: Vec<&Ends> = ends.to_vec();
     asked.order_by_key(|e| e.invoked);
@@ -305,10 +288,16 @@ fn backwards<'a>(
     }
 }
 
-fn example(ctx: &Context<'_>, (earlier, later, figure): Details<'_>) -> Example {
+fn describe(ctx: &Context<'_>, (earlier, later, figure): Details<'_>) -> Description {
+    Description::of_partition(&later.key, Some(later.figures[figure].unwrap_or_default()))
+        .between(earlier.row, later.row)
+        .with(Particulars::WentBack(figure))
+        .fault_at(ctx, later.row)
+}
+
+fn sentence(ctx: &Context<'_>, (earlier, later, figure): Details<'_>, around: &str) -> String {
     let answer = |e: &Ends| e.figures[figure].unwrap_or_default();
-    let (around, fault) = ctx.fault_around(later.row);
-    let text = format!(
+    format!(
         "{} was told that the {} of {} is {}; {}, asked afterwards, was told {}{around}.",
         capital(&ctx.op(earlier.row)),
         FIGURES[figure],
@@ -316,10 +305,5 @@ fn example(ctx: &Context<'_>, (earlier, later, figure): Details<'_>) -> Example 
         answer(earlier),
         ctx.op(later.row),
         answer(later),
-    );
-    let mut example =
-        ctx.note(Some(&later.key), Some(answer(later)), [earlier.row, later.row], text);
-    example.more.insert("figure".into(), json!(FIGURES[figure]));
-    example.fault = fault;
-    example
+    )
 }

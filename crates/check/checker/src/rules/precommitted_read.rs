@@ -7,20 +7,20 @@
 //! record with the same value, as when an application puts a record back into its topic.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Definite, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Premise, Rule, Since,
+    Tally,
 };
 use crate::catalogue::transactions;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::index::Slot;
-use crate::facts::suspicions::writes::own_read;
-use perjury_history::{Claim, F, IsolationLevel, KeyId, MopRef};
+use crate::context::Context;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::excuses::writes::own_read;
+use perjury_model::records::Slot;
+use perjury_model::rows::Op;
+use perjury_model::values::{Claim, IsolationLevel, KeyId, MopRef};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::PRECOMMITTED_READ,
-    promises: &[Promise::Isolation],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,
@@ -28,8 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Markers],
-    is_exercised: |has| has.history.has(|f| *f == F::Txn),
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::Keeps(Claim::AllSeeks),
@@ -40,12 +38,12 @@ pub(super) const RULE: Rule = Rule {
 const ANOTHER: &str = "The transaction sent a value that was already in the log, so it may have polled the older record.";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    if !ctx.history.has(|f| *f == F::Txn) {
+    if !ctx.history.has_op(|op| op == Op::Txn) {
         return Cases::default();
     }
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut sent: Vec<((KeyId, Slot), Option<i64>)> = Vec::new();
-    let txns = ctx.history.rows_of(|f| *f == F::Txn);
+    let txns = ctx.history.rows_of_ops(|op| op == Op::Txn);
     for i in txns.filter(|i| ctx.index.is_data_completion(*i)) {
         let sends = ctx.history.mops(i).any(|m| matches!(m, MopRef::Send { .. }));
         let polls = ctx.history.mops(i).any(|m| matches!(m, MopRef::Poll(Some(_))));
@@ -80,15 +78,16 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (i, (key, slot, offset)),
         );
     }
-    tally.told(move |(i, (key, slot, offset))| {
-        let (around, fault) = ctx.fault_around(i);
-        let text = format!(
-            "{} polled {}, which it sent itself{around}.",
-            crate::words::capital(&ctx.op(i)),
-            ctx.placed(key, slot, offset),
-        );
-        let mut example = ctx.example(key, slot, offset, [i], text);
-        example.fault = fault;
-        example
-    })
+    tally.told(
+        move |(i, (key, slot, offset))| {
+            Description::of_record(ctx, key, slot, offset).send(i).breach(i).fault_at(ctx, i)
+        },
+        move |(i, (key, slot, offset)), around| {
+            format!(
+                "{} polled {}, which it sent itself{around}.",
+                crate::words::capital(&ctx.op(i)),
+                ctx.placed(key, slot, offset),
+            )
+        },
+    )
 }

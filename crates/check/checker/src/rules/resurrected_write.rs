@@ -7,15 +7,14 @@
 //! poll.
 
 use super::gaps;
-use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Rule, Since};
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::passed_over::{Class, Passed};
+use crate::context::Context;
 use crate::words::capital;
+use perjury_model::fates::passed_over::{Class, Passed};
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::RESURRECTED_WRITE,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -23,13 +22,11 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::MissedMarker, Prover::Fetch],
-    is_exercised: |_| true,
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    gaps::found(ctx, RULE, Class::Resurrected, sentence)
+    gaps::found(ctx, Class::Resurrected, sentence)
 }
 
 fn sentence(ctx: &Context<'_>, case: &Passed) -> String {

@@ -18,23 +18,20 @@
 //!
 //! A case is not sound if the group may have had members who are not in the history.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::deliveries::missing;
-use crate::facts::expiry::{expired, unknown_members};
-use crate::facts::index::Slot;
-use crate::facts::lookups::rows_in;
-use crate::facts::suspicions::commits::had_reached;
-use crate::observations::Start;
-use perjury_history::KeyId;
+use crate::context::Context;
+use perjury_model::consumers::deliveries::missing;
+use perjury_model::consumers::expiry::{expired, unknown_members};
+use perjury_model::consumers::low_offsets::had_reached;
+use perjury_model::consumers::members::Start;
+use perjury_model::consumers::rows_in;
+use perjury_model::records::Slot;
+use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::SKIPPED_PAST_COMMIT,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -49,8 +46,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::CommitAhead, Prover::OffsetsKept, Prover::Fetch],
-    is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };
 
@@ -156,7 +151,7 @@ fn resumes(ctx: &Context<'_>, id: KeyId, start: &Start, shown: &Shows<'_>) -> Op
 }
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     let mut shown = Shows::new();
     for start in &ctx.observed().starts {
         let own = shown.entry(&start.at).or_default();
@@ -192,10 +187,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(start, from, id, (offset, slot))| {
+    tally.told(move |(start, from, id, (offset, slot))| Description::of_record(ctx, id, slot, Some(offset)).between(from.row, start.row).fault_at(ctx, start.row), move |(start, from, id, (offset, slot)), around| {
         let Start { at: (group, key), row, offset: first, .. } = start;
-        let (around, fault) = ctx.fault_around(*row);
-        let of = super::of_group(group);
+                let of = super::of_group(group);
         let by = ctx.op(from.row);
         let known = match from.shown {
             Shown::Committed => format!("Offset {} of {key} was committed{of} ({by})", from.offset),
@@ -207,13 +201,9 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
             Shown::Nothing => format!("No offset of {key} had been committed{of}"),
         };
-        let text = format!(
+        format!(
             "{known}. The consumer that was assigned the partition next began at offset {first} in {}{around}, and so skipped {}.",
             ctx.op(*row),
             ctx.placed(id, slot, Some(offset)),
-        );
-        let mut example = ctx.example(id, slot, Some(offset), [from.row, *row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

@@ -6,16 +6,15 @@
 //! whose acknowledgement promised that it stays. A case is sound if the files have all that was received, and nothing may have removed the
 //! record.
 
-use super::{Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Rule, Since, Tally};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
-use crate::facts::Context;
-use crate::facts::excuse::{Excuse, Need};
-use perjury_history::Claim;
-use perjury_history::printed::Remark;
+use crate::context::Context;
+use perjury_model::excuses::excuse::{Excuse, Need};
+use perjury_model::values::Claim;
+use perjury_model::values::printed::Remark;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::SKIPPED_RECORD,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -23,8 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 
@@ -33,7 +30,7 @@ const ABORTED: &str =
     "The record may have been aborted, and the readers may differ in their isolation.level.";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for (row, remark) in &ctx.history.printed.remarks {
         let Remark::PassedOver(passage) = remark else { continue };
         let Some(id) = ctx.key_named(&passage.key) else {
@@ -60,26 +57,27 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(*row, id, &[*row]).offset(Some(offset)).excuse(excuse), case);
         }
     }
-    tally.told(move |(row, passage, (id, slot, offset), is_complete)| {
-        let key = ctx.index.key(id);
-        let text = format!(
-            "The {} of {} skipped{} {}, which {}.",
-            if passage.application { "application" } else { "reader" },
-            passage.file,
-            if is_complete { "" } else { " or did not log" },
-            ctx.placed(id, slot, Some(offset)),
-            if key.first_read(slot).is_some() {
-                "the broker has"
-            } else {
-                "was acknowledged and is in no other file"
-            },
-        );
-        ctx.example(
-            id,
-            slot,
-            Some(offset),
-            key.first_read(slot).or(key.writer(slot)).into_iter().chain([row]),
-            text,
-        )
-    })
+    tally.told(
+        move |(row, _, (id, slot, offset), _)| {
+            let key = ctx.index.key(id);
+            Description::of_record(ctx, id, slot, Some(offset))
+                .promise(key.first_read(slot).or(key.writer(slot)))
+                .breach(row)
+        },
+        move |(_, passage, (id, slot, offset), is_complete), _| {
+            let key = ctx.index.key(id);
+            format!(
+                "The {} of {} skipped{} {}, which {}.",
+                if passage.application { "application" } else { "reader" },
+                passage.file,
+                if is_complete { "" } else { " or did not log" },
+                ctx.placed(id, slot, Some(offset)),
+                if key.first_read(slot).is_some() {
+                    "the broker has"
+                } else {
+                    "was acknowledged and is in no other file"
+                },
+            )
+        },
+    )
 }

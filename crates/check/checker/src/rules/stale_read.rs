@@ -10,21 +10,20 @@
 
 use super::gaps;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::cold::{Gather, Order};
-use crate::facts::Context;
-use crate::facts::passed_over::{Class, Passed};
-use crate::facts::suspicions::ends::short_log;
-use crate::observations::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_model::cold::{Gather, Order};
+use perjury_model::fates::passed_over::{Class, Passed};
+use perjury_model::logs::short_logs::short_log;
+use perjury_model::rows::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
+use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::STALE_READ,
-    promises: &[Promise::Compaction, Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -32,13 +31,11 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::MissedMarker, Prover::Leader, Prover::Fetch],
-    is_exercised: |_| true,
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    gaps::found(ctx, RULE, Class::Stale, sentence).before(ends(ctx))
+    gaps::found(ctx, Class::Stale, sentence).before(ends(ctx))
 }
 
 /// An offset known to hold a record, whether the record had been read, and the row that shows it.
@@ -46,7 +43,7 @@ type Known = (i64, bool, usize);
 
 /// The known offsets of the topic-partitions that anybody asked about, in order of their rows.
 fn known(ctx: &Context<'_>) -> BTreeMap<KeyId, Vec<Known>> {
-    let asked = ctx.observed().ends.iter().filter_map(|e| ctx.key_named(&e.key));
+    let asked = ctx.ends.iter().filter_map(|e| ctx.key_named(&e.key));
     let mut all: BTreeMap<KeyId, Vec<Known>> = asked.map(|id| (id, Vec::new())).gather();
     if all.is_empty() {
         return all;
@@ -74,8 +71,8 @@ fn sent(ctx: &Context<'_>, id: KeyId, offset: i64) -> Option<usize> {
 
 fn ends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let all = known(ctx);
-    let mut tally = Tally::new(ctx, RULE);
-    let mut asked: Vec<&Ends> = ctx.observed().ends.iter().collect();
+    let mut tally = Tally::new();
+    let mut asked: Vec<&Ends> = ctx.ends.iter().collect();
     asked.order_by_key(|e| e.invoked);
     let mut epochs: BTreeMap<&str, Option<i64>> = BTreeMap::new();
     for &ends in &asked {
@@ -114,19 +111,14 @@ fn ends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(ends, end, (offset, is_read, row))| {
-        let (around, fault) = ctx.fault_around(ends.row);
-        let text = format!(
+    tally.told(move |(ends, _, (offset, _, row))| Description::of_partition(&ends.key, Some(offset)).between(row, ends.row).fault_at(ctx, ends.row), move |(ends, end, (offset, is_read, row)), around| {
+                format!(
             "{} {} offset {offset} of {}; {}, asked afterwards, was told that the log ends at offset {end}{around}.",
             capital(&ctx.op(row)),
             if is_read { "read" } else { "was acknowledged at" },
             ends.key,
             ctx.op(ends.row),
-        );
-        let mut example = ctx.note(Some(&ends.key), Some(offset), [row, ends.row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }
 
 fn sentence(ctx: &Context<'_>, case: &Passed) -> String {

@@ -15,26 +15,22 @@
 //! without any, and is never assigned again; other recorders may have missed its new owner.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::availability;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::recovery::listed_from;
-use crate::observations::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
-use crate::report::Example;
+use crate::context::Context;
 use crate::words::duration;
-use perjury_history::Claim;
-use perjury_history::{F, KeyId, Kind, MopRef, Process, RecordsRef};
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::recovery::stalls::listed_from;
+use perjury_model::rows::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};
+use perjury_model::values::{Claim, KeyId, Kind, MopRef, Process, RecordsRef};
 use rustc_hash::{FxHashMap, FxHashSet};
-use serde_json::json;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 pub(super) const RULE: Rule = Rule {
     entry: &availability::STARVED_PARTITION,
-    promises: &[Promise::RecoveryTime],
     detect,
     premises: &[Premise::Polls, Premise::Positions],
     clock: Clock::None,
@@ -42,12 +38,8 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Starvation],
-    is_exercised: |_| true,
     definite: None,
 };
-
-const NS_PER_MS: i64 = 1_000_000;
 
 /// The position of a reader that may have begun anywhere.
 const ANYWHERE: i64 = i64::MIN;
@@ -187,7 +179,7 @@ struct Walk<'a> {
     came: FxHashMap<Process, usize>,
     /// The topic-partitions under their own names and those of their topics.
     named: FxHashMap<String, Vec<KeyId>>,
-    tally: Tally<'a, Starved>,
+    tally: Tally<Starved>,
 }
 
 impl Walk<'_> {
@@ -224,8 +216,8 @@ impl Walk<'_> {
         let Some(case) = case else { return };
         let lacking = match who {
             Reader::Alone(process) => {
-                let came = self.came.get(process).map(|row| ctx.history.f(*row));
-                let subscribes = came.map_or(ctx.promises.subscribes(), |f| *f == F::Subscribe);
+                let came = self.came.get(process).map(|row| ctx.history.op(*row));
+                let subscribes = came.map_or(ctx.promises.subscribes(), |op| op == Op::Subscribe);
                 // What Kafka's tools subscribe to is what their groups gave them.
                 (subscribes && ctx.history.recorder != Recorder::Printed).then_some(Claim::AllSeeks)
             }
@@ -252,7 +244,7 @@ impl Walk<'_> {
     /// Whether what this process last subscribed to has the topic of this key.
     fn subscribes(&self, process: Process, key: KeyId) -> bool {
         let (history, key) = (self.ctx.history, self.ctx.key(key));
-        let row = self.came.get(&process).filter(|row| *history.f(**row) == F::Subscribe);
+        let row = self.came.get(&process).filter(|row| history.op(**row) == Op::Subscribe);
         let names = row.and_then(|row| history.keys_of(*row)).unwrap_or_default();
         names.iter().any(|name| topic(&name.to_string()) == topic(&key))
     }
@@ -272,13 +264,13 @@ impl Walk<'_> {
     fn row(&mut self, row: usize) {
         let history = self.ctx.history;
         let (Some(process), Some(time)) = (history.process(row), history.time(row)) else { return };
-        match history.f(row) {
-            F::Assign | F::Subscribe => self.come(process, row, time),
-            F::Poll | F::Txn if history.kind(row) == Kind::Ok => {
+        match history.op(row) {
+            Op::Assign | Op::Subscribe => self.come(process, row, time),
+            Op::Poll | Op::Txn if history.kind(row) == Kind::Ok => {
                 self.rebalance(process, row, time);
                 self.poll(process, row, time);
             }
-            F::Poll | F::Txn => {
+            Op::Poll | Op::Txn => {
                 self.leave(&Reader::Alone(process), |_| true);
                 if let Some((group, keys)) = self.owned.remove(&process) {
                     self.leave(&Reader::Group(group), |key| keys.contains(&key));
@@ -302,7 +294,7 @@ impl Walk<'_> {
             return;
         }
         self.came.insert(process, row);
-        if sought || *ctx.history.f(row) == F::Assign {
+        if sought || ctx.history.op(row) == Op::Assign {
             let new = Stand::at(process, if sought { 0 } else { ANYWHERE }, (time, row));
             let stands = self.stands.entry(who).or_default();
             for id in ids {
@@ -446,7 +438,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let Some(limit) = limit.filter(|limit| ctx.around.end > Some(*limit)) else {
         return Cases::default();
     };
-    let tally = Tally::new(ctx, RULE);
+    let tally = Tally::new();
     let (stands, owned, polls, came) = Default::default();
     let mut named: FxHashMap<String, Vec<KeyId>> = FxHashMap::default();
     for (id, _) in ctx.index.keys().filter(|_| ctx.history.has_op(Op::is_seek)) {
@@ -463,24 +455,39 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             .then_some(process)
     };
     let old: FxHashSet<Process> = history.lifetimes().filter_map(lived).collect();
-    let rows = history.client_rows(|_| !(are_alone && old.is_empty()), Kind::is_completion);
+    let rows = history.client_ops(|_| !(are_alone && old.is_empty()), Kind::is_completion);
     let may_starve =
         |row: &usize| !are_alone || history.process(*row).is_some_and(|p| old.contains(&p));
     rows.filter(may_starve).for_each(|row| walk.row(row));
     let mut all: Vec<Reader> = walk.stands.keys().cloned().collect();
     all.sort_unstable();
     all.iter().for_each(|who| walk.leave(who, |_| true));
-    walk.tally.told(move |case| example(ctx, case))
+    walk.tally.told(move |case| describe(ctx, case), move |case, _| sentence(ctx, &case))
 }
 
-fn example(ctx: &Context<'_>, case: Starved) -> Example {
+fn describe(ctx: &Context<'_>, case: Starved) -> Description {
+    let [stood, sent, poll] = case.rows;
+    let group = match case.who {
+        Reader::Group(group) => Particulars::StuckGroup(group),
+        Reader::Alone(_) => Particulars::None,
+    };
+    Description::of_partition(&ctx.key(case.key), Some(case.offset))
+        .also([stood])
+        .send(sent)
+        .breach(poll)
+        .in_order_of_rows()
+        .lasting(case.ns)
+        .with(group)
+}
+
+fn sentence(ctx: &Context<'_>, case: &Starved) -> String {
     let [stood, sent, poll] = case.rows;
     let key = ctx.key(case.key);
     let who = match &case.who {
         Reader::Alone(process) => format!("client {process}"),
         Reader::Group(group) => format!("group {group}"),
     };
-    let text = format!(
+    format!(
         "Offset {} of {key} was acknowledged by {}; {who}, which had reached it with {}, polled for {} without receiving it, the last time \
          with {}.",
         case.offset,
@@ -488,13 +495,5 @@ fn example(ctx: &Context<'_>, case: Starved) -> Example {
         ctx.op(stood),
         duration(case.ns),
         ctx.op(poll),
-    );
-    let mut rows = case.rows;
-    rows.sort_unstable();
-    let mut example = ctx.note(Some(&key), Some(case.offset), rows, text);
-    example.more.insert("ms".into(), json!(case.ns / NS_PER_MS));
-    if let Reader::Group(group) = case.who {
-        example.more.insert("group".into(), json!(group));
-    }
-    example
+    )
 }

@@ -5,18 +5,17 @@
 //! The healing of the fault waited for it in vain, and no probe got an answer until the run was done. That is a violation after the
 //! budget `recovery_ms`, or else after 60 s.
 
-use super::durations::{lasting, ns};
-use super::{Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
+use super::durations::ns;
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::brokers;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
+use crate::context::Context;
 use crate::words;
-use perjury_model::brokers::Stuck;
+use perjury_model::brokers::processes::Stuck;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::STUCK_BROKER,
-    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -24,8 +23,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::LoggedError],
-    is_exercised: |has| has.history.has_broker_processes(),
     definite: None,
 };
 
@@ -33,9 +30,9 @@ const TOO_SOON: &str =
     "The run ended before the broker had used up its time, which --budget recovery_ms sets.";
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let (around, mut tally) = (ctx.around, Tally::new(ctx, RULE));
+    let (around, mut tally) = (ctx.around, Tally::new());
     for stuck in
-        ctx.model.brokers.stuck().filter(|_| around.is_done && around.interrupted.is_none())
+        ctx.cluster.brokers.stuck().filter(|_| around.is_done && around.interrupted.is_none())
     {
         let row = stuck.row;
         let took =
@@ -44,15 +41,11 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             .then(|| Excuse::unspecified(TOO_SOON, Event::Unrecorded));
         tally.add(Case::new(row, None, &[row]).excuse(excuse), (stuck, took));
     }
-    tally.told(|(Stuck { node, row, last_error }, took)| {
+    tally.told(move |(Stuck {row, last_error, ..}, took)| Description::default().breach(row).lasting(took).logged(last_error), move |(Stuck {node, last_error, ..}, took), _| {
         let logged = last_error.map(|error| format!(" The last error that it logged was {error}."));
-        let text = format!(
+        format!(
             "Broker {node} was started again, and had not answered when the run ended {} later.{}",
             words::duration(took),
             logged.unwrap_or_default()
-        );
-        let mut example = lasting(ctx.note(None, None, [row], text), took);
-        example.logged = last_error.map(str::to_owned);
-        example
-    })
+        )})
 }

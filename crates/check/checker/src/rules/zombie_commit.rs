@@ -8,20 +8,18 @@
 //! rebalance is not a case. A case is not sound if the member had given the topic-partition up in an earlier generation than
 //! that of its commit: with KIP-848 that may still be its epoch.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::expiry::was_removed;
-use crate::observations::{Accepted, Recorder, moves};
-use perjury_model::groups::{Assignment, Claim};
+use crate::context::Context;
+use perjury_model::consumers::expiry::was_removed;
+use perjury_model::consumers::observed::Accepted;
+use perjury_model::consumers::ownership::{Assignment, Claim};
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::rows::{Recorder, moves};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::ZOMBIE_COMMIT,
-    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::Operations,
@@ -29,8 +27,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Rebalance, Prover::CoordinatorLog],
-    is_exercised: |has| has.observed.accepted.iter().any(|one| one.generation.is_some()),
     definite: None,
 };
 
@@ -55,7 +51,7 @@ fn had_given_up(ctx: &Context<'_>, claim: &Accepted, own: Option<&Assignment>) -
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let observed = ctx.observed();
-    let mut tally = Tally::new(ctx, RULE);
+    let mut tally = Tally::new();
     for claim in &observed.accepted {
         let Accepted { at: (group, key), member, invoked, .. } = claim;
         // Generation -1 is used to commit for a group without members.
@@ -73,11 +69,10 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(claim, by)| {
+    tally.told(move |(claim, by)| Description::of_partition(&claim.at.1, Some(claim.offset)).between(by.row, claim.row).fault_at(ctx, claim.row), move |(claim, by), around| {
         let Accepted { at: (group, key), member, generation, row, offset, .. } = claim;
         let generation = generation.unwrap_or_default();
-        let (around, fault) = ctx.fault_around(*row);
-        let text = format!(
+                format!(
             "{key} was given to member {}{} in generation {}, as {} shows; {}, invoked afterwards by member {member} of \
              generation {generation}, was accepted and committed offset {offset}{around}.",
             by.member,
@@ -85,9 +80,5 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             by.generation.unwrap_or_default(),
             ctx.op(by.row),
             ctx.op(*row),
-        );
-        let mut example = ctx.note(Some(key), Some(*offset), [by.row, *row], text);
-        example.fault = fault;
-        example
-    })
+        )})
 }

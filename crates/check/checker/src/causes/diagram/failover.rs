@@ -1,14 +1,14 @@
 //! Failovers: a lane for each broker, with when it led and which faults it had.
 
-use super::Case;
+use super::case::Case;
 use super::conclusion::passing;
 use super::sketch::{Drawn, Sketch, is_of_broker, row_of};
 use crate::causes::chain::RECEIVE;
 use crate::causes::faults;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::State;
 use crate::finding::{Finding, Step};
-use crate::observations::FaultPhrases;
+use crate::sentences::faults::FaultPhrases;
 
 /// In a larger cluster, brokers that took no part are left out.
 const BROKERS_MAX: usize = 5;

@@ -1,14 +1,14 @@
 //! Groups: the members, what they owned, and what they committed to their coordinator or heard from it.
 
-use super::Case;
+use super::case::Case;
 use super::sketch::{Drawn, Moment, Sketch, is_of_broker};
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::State;
 use crate::names;
-use crate::names::cause;
-use crate::observations::{asked_offsets, moves};
-use perjury_history::{F, Kind};
-use perjury_model::groups::Assignment;
+use perjury_model::consumers::ownership::Assignment;
+use perjury_model::rows::{Op, asked_offsets, moves};
+use perjury_model::values::Kind;
+use perjury_report::catalogue::causes;
 use std::collections::BTreeSet;
 
 /// The anomalies in which it matters who owned the topic-partition.
@@ -59,10 +59,9 @@ pub(super) fn background(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, end: usiz
         sketch.period(member, from..=until, State::Active, format!("owns {key}"));
     }
     if case.chain.iter().any(is_of_broker) {
-        let is_coordinator = matches!(
-            case.cause,
-            Some(cause::COMMITS_LOST_WITH_COORDINATOR | cause::NEW_COORDINATOR_BEHIND)
-        );
+        let of_coordinators =
+            [causes::COMMITS_LOST_WITH_COORDINATOR, causes::NEW_COORDINATOR_BEHIND];
+        let is_coordinator = case.cause.is_some_and(|cause| of_coordinators.contains(&cause));
         let lane = sketch.part(if is_coordinator { "coordinator" } else { key });
         sketch.brokers(case.chain, Some(lane));
     }
@@ -70,7 +69,7 @@ pub(super) fn background(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, end: usiz
 
 /// The last commit before an answer that nobody had committed.
 pub(super) fn last_commit(ctx: &Context<'_>, case: &Case<'_>) -> Option<usize> {
-    let asked = case.rows().next_back().filter(|_| case.anomaly == names::PHANTOM_COMMIT)?;
+    let asked = case.stated.breach.filter(|_| case.anomaly == names::PHANTOM_COMMIT)?;
     let answer = ctx.observed().committed.iter().find(|a| a.row == asked && a.at.1 == case.key)?;
     let before = ctx.observed().accepted.iter().filter(|c| c.at == answer.at && c.row < asked);
     before.map(|claim| claim.row).max()
@@ -92,7 +91,7 @@ pub(super) fn offsets(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) 
                     format!("commits offset {offset} in generation {number}")
                 }
                 (Kind::Ok, _) => format!("commits offset {offset}"),
-                (Kind::Fail, _) if *ctx.history.f(row) == F::Txn => {
+                (Kind::Fail, _) if ctx.history.op(row) == Op::Txn => {
                     format!("aborts a transaction that would commit offset {offset}")
                 }
                 (Kind::Fail, _) => format!("fails to commit offset {offset}"),
@@ -113,8 +112,8 @@ pub(super) fn offsets(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) 
 /// Draws the answer that sent a member past its group's commit, where the cause implies one.
 pub(super) fn misled(sketch: &mut Sketch<'_, '_>, case: &Case<'_>, row: usize) -> Option<()> {
     let what = match case.cause.filter(|_| !case.chain.is_empty())? {
-        cause::COMMIT_TAKEN_FOR_LAST => "one too far",
-        cause::END_OF_LOG_COMMITTED => "the end of the log",
+        cause if cause == causes::COMMIT_TAKEN_FOR_LAST => "one too far",
+        cause if cause == causes::END_OF_LOG_COMMITTED => "the end of the log",
         _ => return None,
     };
     let start = sketch.ctx.observed().starts.iter().find(|s| s.row == row && s.at.1 == case.key)?;

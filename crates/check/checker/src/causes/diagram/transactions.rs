@@ -1,20 +1,17 @@
 //! Transactions: the producer, its coordinator, a lane for each topic-partition with its marker, and who received what.
 
-use super::Case;
+use super::case::Case;
 use super::conclusion::passing;
 use super::operations::answer_about_ends;
 use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::chain;
-use crate::cold::Order;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::{Mark, State};
-use crate::names;
-use crate::names::cause;
-use crate::observations::says_transaction_ended;
-use crate::observations::writes_count;
-use crate::report::Example;
-use crate::words;
-use perjury_history::{KeyId, Kind};
+use crate::{names, words};
+use perjury_model::cold::Order;
+use perjury_model::rows::says_transaction_ended;
+use perjury_model::values::{KeyId, Kind};
+use perjury_report::catalogue::causes;
 use std::collections::BTreeMap;
 
 /// How many topic-partitions of a torn transaction are drawn.
@@ -40,20 +37,20 @@ pub(super) struct Transaction {
 }
 
 /// The transaction of a case of this family.
-pub(super) fn find(ctx: &Context<'_>, anomaly: &str, example: &Example) -> Option<Transaction> {
-    let key = example.key.as_deref()?;
+pub(super) fn find(ctx: &Context<'_>, case: &Case<'_>) -> Option<Transaction> {
+    let &Case { anomaly, stated, key, .. } = case;
     let row = match anomaly {
-        names::TORN_TRANSACTION | names::G1A => usize::try_from(*example.ops.first()?).ok()?,
-        names::EARLY_READ | names::ZOMBIE_WRITE => usize::try_from(*example.ops.get(1)?).ok()?,
+        names::TORN_TRANSACTION | names::G1A => stated.send?,
+        names::EARLY_READ | names::ZOMBIE_WRITE => stated.breach?,
         names::HANGING_TRANSACTION => {
             let table = ctx.index.key(ctx.key_named(key)?);
-            table.writer(table.slot_at_offset(example.offset?)?)?
+            table.writer(table.slot_at_offset(stated.offset?)?)?
         }
         _ => return None,
     };
-    let f = ctx.history.f(row);
-    let is_atomic = writes_count(f) && ctx.promises.config.transactional == Some(true);
-    (is_atomic && ctx.promises.atomic(f) && ctx.index.is_data_completion(row)).then_some(())?;
+    let op = ctx.history.op(row);
+    let is_atomic = op.writes() && ctx.promises.config.transactional == Some(true);
+    (is_atomic && ctx.promises.atomic(op) && ctx.index.is_data_completion(row)).then_some(())?;
     let mut parts = parts(ctx, row);
     parts.order_by(|a, b| {
         let rank = |part: &Part| (part.key != key, part.read.is_none());
@@ -146,9 +143,9 @@ impl Drawing<'_, '_, '_> {
         self.sketch.add(self.sketch.at(row), consumer, label).coming_from(log).mark = mark;
     }
 
-    /// The read of the example's record, which should not have been possible.
+    /// The read of the case's record, which should not have been possible.
     fn wrong_read(&mut self, row: usize, why: &str, fate: &str) -> Option<()> {
-        let (key, offset) = (self.case.key, self.case.example.offset?);
+        let (key, offset) = (self.case.key, self.case.stated.offset?);
         self.read(key, row, format!("receives offset {offset}{why}"), Mark::Damage);
         self.sketch.excerpt(key, [cell(offset, offset, fate, Mark::Damage)]);
         Some(())
@@ -156,10 +153,12 @@ impl Drawing<'_, '_, '_> {
 
     fn torn(&mut self, parts: &[Part]) -> Option<()> {
         let (ctx, case) = (self.sketch.ctx, self.case);
-        let (lost, passed) = (case.example.offset?, passing(ctx, case));
+        let (lost, passed) = (case.stated.offset?, passing(ctx, case));
         let aborted = match case.cause {
-            Some(cause::MARKERS_DIFFER) => Some("abort marker"),
-            Some(cause::LATE_END_OF_TRANSACTION) => Some("abort marker, from a late request"),
+            Some(cause) if cause == causes::MARKERS_DIFFER => Some("abort marker"),
+            Some(cause) if cause == causes::LATE_END_OF_TRANSACTION => {
+                Some("abort marker, from a late request")
+            }
             _ => None,
         };
         for part in parts {
@@ -197,12 +196,15 @@ impl Drawing<'_, '_, '_> {
     }
 
     fn aborted_read(&mut self) -> Option<()> {
-        let (key, read) = (self.case.key, self.case.rows().next_back()?);
+        let (key, read) = (self.case.key, self.case.stated.breach?);
         match self.case.cause {
-            Some(cause::ABORTED_RECORDS_SERVED) if self.ended <= self.sketch.at(read) => {
+            Some(cause)
+                if cause == causes::ABORTED_RECORDS_SERVED
+                    && self.ended <= self.sketch.at(read) =>
+            {
                 self.marker(key, read, "abort marker", Mark::Plain);
             }
-            Some(cause::LATE_END_OF_TRANSACTION) => {
+            Some(cause) if cause == causes::LATE_END_OF_TRANSACTION => {
                 self.marker(key, read, "commit marker, from a late request", Mark::Damage);
             }
             _ => {}
@@ -211,25 +213,25 @@ impl Drawing<'_, '_, '_> {
     }
 
     fn early_read(&mut self) -> Option<()> {
-        let read = self.case.rows().next()?;
+        let read = self.case.stated.promise?;
         self.wrong_read(read, " while the transaction is still open", "received too early")
     }
 
     fn zombie(&mut self) -> Option<()> {
         self.sketch.newest()?.damage().label.insert_str(0, "is not fenced: ");
-        let taken = self.case.rows().next()?;
+        let taken = self.case.stated.promise?;
         let (successor, at) = (self.sketch.client("producer", taken), self.sketch.at(taken));
         self.sketch
             .add(at, successor, "takes over the transactional id")
             .going_to(self.coordinator);
-        let read = self.case.rows().nth(2)?;
+        let read = self.case.rows().find(|row| ![taken, self.row].contains(row))?;
         self.wrong_read(read, ", a record of the replaced producer", "from the replaced producer")
     }
 
     fn hanging(&mut self) -> Option<()> {
-        let (key, stable) = (self.case.key, self.case.example.offset?);
-        let (first, last) = (self.case.rows().next()?, self.case.rows().next_back()?);
-        if self.case.cause == Some(cause::MARKER_MISSING) {
+        let (key, stable) = (self.case.key, self.case.stated.offset?);
+        let (first, last) = (self.case.stated.promise?, self.case.stated.breach?);
+        if self.case.cause == Some(causes::MARKER_MISSING) {
             self.marker(key, last, "gets no marker", Mark::Damage);
             self.sketch.newest()?.lost = true;
         }
