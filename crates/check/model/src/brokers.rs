@@ -156,13 +156,10 @@ impl Brokers {
         gaps.filter(|gap| gap.from < gap.to).collect()
     }
 
-    pub(crate) fn has_ended_between(&self, node: i32, from: i64, to: i64) -> bool {
-        let mut ends = self.processes.get(&node).into_iter().flatten().filter_map(|one| one.ended);
-        ends.any(|end| (from..=to).contains(&end))
-    }
-
-    pub(crate) fn has_started_between(&self, from: i64, to: i64) -> bool {
-        self.processes.values().flatten().any(|one| (from..=to).contains(&one.started))
+    /// The brokers that got a new process between two times.
+    pub(crate) fn started_between(&self, from: i64, to: i64) -> impl Iterator<Item = i32> {
+        let is_new = move |one: &Process| (from..=to).contains(&one.started);
+        self.processes.iter().filter(move |(_, all)| all.iter().any(is_new)).map(|(node, _)| *node)
     }
 
     pub(crate) fn set_running(&mut self, is_running: bool) {

@@ -1,8 +1,9 @@
 //! Takes in the rows of a history, and builds the model.
 
 use crate::Model;
+use crate::exposure::Exposures;
 use crate::faults::{ForeignFault, Nature};
-use crate::leaders::{Election, Leaders, Observations, ObservedPartition};
+use crate::leaders::{Election, ObservedPartition};
 use perjury_history::note::{ClusterNote, FaultNote, FaultPhase, Observation};
 use perjury_history::stored::{LateEnd, StoredLog};
 use std::collections::BTreeMap;
@@ -77,8 +78,8 @@ impl Builder {
     }
 
     /// Takes in a part of a log that the run has read from segments.
-    pub fn stored_log(&mut self, log: StoredLog) {
-        self.model.stored.see(log);
+    pub fn stored_log(&mut self, row: usize, log: StoredLog) {
+        self.model.stored.see(row, log);
     }
 
     /// Takes in all EndTxn requests that the proxy delivered late.
@@ -100,8 +101,12 @@ impl Builder {
         model.faults.finish(|node| replicas.as_ref().is_none_or(|all| all.contains(&node)));
         model.leader_changes.finish();
         let mut partitions = BTreeMap::<String, ObservedPartition>::new();
-        for (key, leaders) in model.logs.leaderships() {
-            partitions.entry(key.clone()).or_default().leaders = leaders;
+        for (key, mut one) in model.logs.observed() {
+            let is_led = !one.leaders.is_empty();
+            let holders = || replicas.clone().filter(|_| is_led);
+            one.replicas = one.replicas.filter(|_| watches_leaders).or_else(holders);
+            (one.is_watched, one.has_all_faults) = (watches_leaders, has_all_faults);
+            partitions.insert(key.clone(), one);
         }
         for (key, elections) in elections_in_answers {
             let partition = partitions.entry(key).or_default();
@@ -113,13 +118,7 @@ impl Builder {
         for (key, elections) in other_elections {
             partitions.entry(key).or_default().elections.extend(elections);
         }
-        model.leaders = Leaders::new(Observations {
-            partitions,
-            faults: model.faults.of_brokers(),
-            foreign_faults: model.faults.foreign_period(),
-            watches_leaders,
-            has_all_faults,
-        });
+        model.exposures = Exposures::new(partitions, replicas, (&model.faults, &model.logs));
         model
     }
 }

@@ -3,6 +3,7 @@
 
 pub mod brokers;
 pub mod commits;
+pub mod exposure;
 pub mod faults;
 pub mod groups;
 pub mod leaders;
@@ -18,14 +19,15 @@ mod stack_traces;
 pub use builder::{Builder, Recorded};
 pub use leader_changes::LeaderChanges;
 
+use self::exposure::{Coordinator, Risk};
 use self::leaders::{ELECTION_DELAY_NS, Failover};
 use perjury_history::stored::LateEnd;
 
 /// What the rows of the nemesis and the cluster show. The rows themselves stay private; each part answers questions.
 #[derive(Debug, Default)]
 pub struct Model {
-    /// Who can have led a partition at a given time.
-    pub leaders: leaders::Leaders,
+    /// What each fault and each election put at risk.
+    pub exposures: exposure::Exposures,
     /// When the metadata named another leader.
     pub leader_changes: LeaderChanges,
     /// What each version of a log held.
@@ -41,56 +43,77 @@ pub struct Model {
 }
 
 impl Model {
-    /// The event through which a partition may have had two leaders in a period, which may be a fault of an unknown name.
+    /// The event through which a partition may have had two leaders in a period or shortly before, which may be a fault of an unknown
+    /// name.
     #[must_use]
     pub fn failover(&self, partition: &str, period: Period) -> Option<Failover> {
-        self.leaders.failover(partition, period).event().or_else(|| self.opaque_fault(period))
+        let own = self.exposures.of(partition).recent(Risk::Leader, period, |_| true);
+        own.map(|one| one.event).or_else(|| self.opaque_fault(period))
+    }
+
+    /// The event after which a deposed or restarted leader can have answered a request, with this leader epoch if the answer has one.
+    /// If the history does not show the leaders, any failover `since` the time of what the answer lacks counts.
+    #[must_use]
+    pub fn former_leader(
+        &self,
+        partition: &str,
+        since: i64,
+        request: Period,
+        epoch: Option<i64>,
+    ) -> Option<Failover> {
+        let (exposed, since) = (self.exposures.of(partition), since.min(request.from));
+        let period = Period { from: since, ..request };
+        if !exposed.is_recorded(since) {
+            return self.failover(partition, period);
+        }
+        exposed.former_leader(request, epoch).or_else(|| self.opaque_fault(period))
     }
 
     /// The event through which a partition's leader, a follower, or a coordinator of its transactions and groups may have failed in a period.
     #[must_use]
     pub fn any_failover(&self, partition: &str, period: Period) -> Option<Failover> {
-        self.leaders.any_failover(partition, period).event().or_else(|| self.opaque_fault(period))
+        let of_coordinator = |one| {
+            Some(
+                self.exposures
+                    .of_coordinator(one)
+                    .recent(Risk::Availability, period, |_| true)?
+                    .event,
+            )
+        };
+        let coordinators = [Coordinator::Transaction, Coordinator::Group];
+        coordinators
+            .into_iter()
+            .find_map(of_coordinator)
+            .or_else(|| self.replica_failure(partition, period))
     }
 
     /// The event through which a partition's leader or a follower may have failed in a period.
     #[must_use]
     pub fn replica_failure(&self, partition: &str, period: Period) -> Option<Failover> {
-        self.leaders.replica_failure(partition, period).or_else(|| self.opaque_fault(period))
-    }
-
-    /// Whether a partition was seen to change its leader, but no former leader can have answered a request with a record that was sent
-    /// at `since`: it was deposed before that, its process had ended, or it led again in a later epoch.
-    #[must_use]
-    pub fn former_leaders_were_gone(&self, partition: &str, since: i64, request: Period) -> bool {
-        // An election may be seen late, but it does not precede the fault that caused it.
-        let seen_by = request.to.saturating_add(ELECTION_DELAY_NS);
-        let next_fault =
-            self.faults.injected_between(request.to, seen_by).find_map(|fault| fault.start);
-        let (from, to) = (since.saturating_sub(ELECTION_DELAY_NS), next_fault.unwrap_or(seen_by));
-        let leaders = self.logs.of(partition).map_or(&[][..], |log| log.leaders_between(from, to));
-        let current = self.logs.of(partition).and_then(|log| log.leader_at(request.from));
-        let is_gone = |[former, next]: &[log::LeaderEpoch; 2]| {
-            next.time < since
-                || current.is_some_and(|now| now.node == former.node && now.time > former.time)
-                || self.brokers.has_ended_between(former.node, former.time, request.from)
-        };
-        self.leaders.records_failovers(partition, since)
-            && leaders.len() > 1
-            && leaders.array_windows().all(is_gone)
+        let own = self.exposures.of(partition).recent(Risk::Availability, period, |_| true);
+        own.map(|one| one.event).or_else(|| self.opaque_fault(period))
     }
 
     fn opaque_fault(&self, period: Period) -> Option<Failover> {
         self.faults.may_have_opaque(period).then_some(Failover::ForeignFault)
     }
 
-    /// Whether some broker can have lost its memory in a period.
+    /// Whether a coordinator can have lost its memory in a period.
     #[must_use]
     pub fn may_have_restarted(&self, Period { from, to }: Period) -> bool {
-        let ends_process =
-            |fault: &faults::Fault| fault.nature.impact == Some(leaders::Impact::EndsProcess);
+        // Its election may be seen late.
+        let near = Period {
+            from: from.saturating_sub(ELECTION_DELAY_NS),
+            to: to.saturating_add(ELECTION_DELAY_NS),
+        };
+        let ends_process = |fault: &faults::Fault| {
+            fault.nature.impact == Some(leaders::Impact::EndsProcess)
+                && (fault.nodes.is_empty()
+                    || fault.is_aimed_at_all()
+                    || self.may_coordinate(&fault.nodes, near))
+        };
         self.faults.last_during(from, to, ends_process).is_some()
-            || self.brokers.has_started_between(from, to)
+            || self.brokers.started_between(from, to).any(|node| self.may_coordinate(&[node], near))
             || self.faults.foreign_period().is_some_and(|own| own.overlaps(Period { from, to }))
     }
 }

@@ -44,6 +44,8 @@ pub struct StoredMarker {
 
 #[derive(Debug, Default)]
 struct Partition {
+    /// The last row that shows it.
+    read_in: usize,
     records: Vec<StoredRecord>,
     /// The positions of the copies of each value.
     by_value: BTreeMap<i64, Vec<usize>>,
@@ -57,9 +59,19 @@ struct Partition {
 pub struct StoredLogs(BTreeMap<String, Partition>);
 
 impl StoredLogs {
-    pub(crate) fn see(&mut self, StoredLog { key, batches, is_partial, .. }: StoredLog) {
+    /// The row by which the log of a partition had been read.
+    pub(crate) fn read_in(&self, key: &str) -> Option<usize> {
+        Some(self.0.get(key)?.read_in)
+    }
+
+    pub(crate) fn see(
+        &mut self,
+        row: usize,
+        StoredLog { key, batches, is_partial, .. }: StoredLog,
+    ) {
         let partition = self.0.entry(key).or_default();
         partition.is_partial |= is_partial;
+        partition.read_in = row;
         let Partition { records, by_value, open, .. } = partition;
         for StoredBatch { offset, producer, epoch, sequence, records: own, marker } in batches {
             if let Some(Marker { is_commit, time }) = marker {

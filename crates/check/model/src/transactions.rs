@@ -3,8 +3,9 @@
 //! An EndTxn request does not say which transaction it ends. If it arrives late, it ends the one that its producer has open then
 //! (KAFKA-17754). The history shows such a request, and the log shows whether it had an effect.
 
+use crate::exposure::{Risk, Span};
 use crate::stored::{StoredMarker, StoredRecord};
-use crate::{Answer, Model};
+use crate::{Answer, Model, Period};
 use perjury_history::{Kind, Process};
 use std::collections::BTreeMap;
 
@@ -212,8 +213,10 @@ impl Model {
     /// How a transaction ended in a log. `values` are its records there in the order of sending.
     #[must_use]
     pub fn ending(&self, key: &str, own: &Transaction, values: &[i64]) -> Answer<Ending> {
-        // A marker has the time of its broker's clock.
-        if self.faults.first_clock_change().is_some() {
+        // A marker has the time of its leader's clock.
+        let (first, last) = (own.invoked.unwrap_or(0), self.stored.read_in(key).unwrap_or(0));
+        let span = Span { first, last, period: Period::ALWAYS };
+        if self.exposures.of(key).find(Risk::Clock, span, |one| one.reaches_leader).is_some() {
             return Answer::NotRecorded;
         }
         let copies = values.iter().filter_map(|value| self.stored.copies(key, *value).event());

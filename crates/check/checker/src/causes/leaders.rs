@@ -14,6 +14,7 @@ use crate::names::cause;
 use crate::observations::period;
 use crate::observations::{Ends, FIGURES, HIGH_WATERMARK, LEADER_EPOCH, Op};
 use perjury_model::Period;
+use perjury_model::exposure::Risk;
 use perjury_model::log::LeaderEpoch;
 
 /// Proves why the later of the case's two responses had a lower offset.
@@ -93,7 +94,11 @@ pub(super) fn possible_causes(
     let is_query =
         |row: &&usize| matches!(ctx.history.op(**row), Op::ListOffsets | Op::OffsetsForTimes);
     let asked = *case.rows.iter().rfind(is_query)?;
-    ctx.model.leaders.election(case.partition, period(ctx.history, ctx.began(asked), asked))?;
+    let request = period(ctx.history, ctx.began(asked), asked);
+    ctx.model
+        .exposures
+        .of(case.partition)
+        .recent(Risk::Leader, request, |one| one.elected.is_some())?;
     let both = [cause::DEPOSED_LEADER_ANSWERS, cause::NEW_LEADER_BEHIND].map(PossibleCause::new);
     prove(ctx, case).is_none().then(|| both.into())
 }

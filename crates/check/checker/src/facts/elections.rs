@@ -4,23 +4,12 @@ use super::Context;
 use super::events::Event;
 use super::index::KeyIndex;
 use super::retention::{Beginning, Shown};
-use super::risks::Rows;
-use perjury_history::{Acks, KeyId};
+use super::scope::{Reach, Scope};
+use crate::observations::{Request, period};
+use perjury_history::Acks;
+use perjury_model::Answer;
+use perjury_model::exposure::{Exposure, Risk};
 use perjury_model::leaders::Failover;
-use perjury_model::{Answer, Period};
-
-/// Which elections can have led to a case.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Reach {
-    /// Its record is gone, and only one in its own rows can have taken that.
-    Record,
-    /// Any before its end.
-    Log,
-    /// None: the log start offset has passed its record, and an election cuts off only the end of a log.
-    Start,
-    /// It takes none, since its record may only be beyond the high watermark.
-    Unreplicated,
-}
 
 impl Reach {
     /// For a record below the start of its log. A read may also begin later because an election has moved its consumer, or has cost a
@@ -31,69 +20,75 @@ impl Reach {
             seen.shown == Shown::Reported || (is_final && !key.producers.has_transactions);
         if is_certain { Reach::Start } else { Reach::Log }
     }
-
-    /// The same, unless the record that is missing was not replicated.
-    pub(crate) fn if_replicated(self, was_replicated: bool) -> Reach {
-        if was_replicated { self } else { Reach::Unreplicated }
-    }
 }
 
 impl Context<'_> {
-    /// Whether the history shows that a topic-partition had one undisputed leader between two rows.
-    pub(crate) fn kept_its_leader(&self, key: &str, from: usize, to: usize) -> bool {
-        let times = self.history.time(from).zip(self.history.time(to));
-        let period =
-            times.filter(|_| self.clock_doubt.is_none()).map(|(from, to)| Period { from, to });
-        period.is_some_and(|period| self.model.leaders.failover(key, period) == Answer::RuledOut)
+    /// The election that may have cut a log on which a case rests.
+    pub(crate) fn election_for(&self, scope: Scope) -> Answer<Failover> {
+        // A replica that is in sync has all that was acknowledged with acks=all.
+        let is_replicated = self.promises.config.acks.is_none_or(|acks| acks == Acks::All)
+            && !self.promises.asks_for_less;
+        self.election(scope, if is_replicated { Risk::UncleanElection } else { Risk::Leader })
     }
 
-    /// What may have cut a log on which a case in these rows rests.
-    pub(crate) fn election_for(&self, id: KeyId, rows: Rows, reach: Reach) -> Answer<Failover> {
-        let (history, around, key) = (self.history, self.around, self.key(id));
-        let first =
-            if reach == Reach::Record { rows.first } else { self.first_use(id).min(rows.first) };
-        let to = if rows.last < history.len() { history.time(rows.last) } else { around.end };
-        let times = (first < history.len()).then(|| history.time(first)).flatten().zip(to);
-        let Some((from, to)) = times.filter(|_| self.clock_doubt.is_none()) else {
+    /// The same for the elections that have this risk.
+    pub(super) fn election(&self, scope: Scope, risk: Risk) -> Answer<Failover> {
+        let is_back = self.reaches_back(scope, risk);
+        let span = if is_back { self.whole_span(scope) } else { self.span(scope.rows) };
+        if !scope.id.is_some_and(|id| self.exposed(id).is_recorded(span.period.from)) {
             return Answer::NotRecorded;
+        }
+        // Coordinators and transactions write with acks=all.
+        let of_others = || {
+            let may_be_unclean = self.promises.unclean()
+                || self.promises.topics_differ
+                || !self.around.unclean_elections.is_empty();
+            may_be_unclean.then(|| self.other_exposure(scope, Risk::UncleanElection, &|_| true))?
         };
-        match around.model.leaders.failover(&key, Period { from, to }) {
-            _ if !around.model.leaders.records_failovers(&key, from) => Answer::NotRecorded,
-            Answer::RuledOut if self.rests_on_coordinator(id, reach) => {
-                let ever = around.model.leaders.any_failover(&key, Period { from: i64::MIN, to });
-                ever.event().map_or(Answer::RuledOut, Answer::Shown)
-            }
-            own => own,
+        match self.own_exposure(scope, risk, &|_| true).or_else(of_others) {
+            Some(one) => Answer::Shown(one.event),
+            None if self.promises.risks.is_complete => Answer::RuledOut,
+            None => Answer::NotRecorded,
         }
     }
 
-    /// Whether a case rests on the log of a coordinator too, as transactions and committed offsets do. That may be on any broker.
-    pub(super) fn rests_on_coordinator(&self, id: KeyId, reach: Reach) -> bool {
-        let has_groups = || {
-            self.promises.subscribes()
-                || self.promises.shares
-                || self.history.has_deliveries()
-                || !self.observed().commits.is_empty()
-        };
-        self.index.key(id).producers.has_transactions || (reach != Reach::Record && has_groups())
-    }
-
-    /// Why an answer about a topic-partition between two rows may be that of a deposed leader. A single replica has none.
-    pub(crate) fn deposed(&self, key: &str, from: usize, to: usize) -> Option<Event> {
+    /// Why the answer to a request, which lacks what was known in the row `since`, may be that of a deposed leader. A single replica
+    /// has none.
+    pub(crate) fn deposed(&self, key: &str, since: usize, request: Request) -> Option<Event> {
         if self.has_one_replica(key) {
             return None;
         }
-        self.around.failover(self.history, key, from, to).map(Event::Failover)
+        let event = match self.clock_doubt {
+            Some(_) => self.around.failover(self.history, key, since, request.answered),
+            None => self.around.former_leader(self.history, key, since, request),
+        };
+        event.map(Event::Failover)
     }
 
     /// The same, unless the history shows that there was none.
-    pub(crate) fn perhaps_deposed(&self, key: &str, from: usize, to: usize) -> Option<Event> {
-        let is_shown = self
-            .history
-            .time(from)
-            .is_some_and(|from| self.model.leaders.records_failovers(key, from));
+    pub(crate) fn perhaps_deposed(
+        &self,
+        key: &str,
+        since: usize,
+        request: Request,
+    ) -> Option<Event> {
+        let time = self.history.time(since);
+        let is_shown = time.is_some_and(|time| self.model.exposures.of(key).is_recorded(time));
         let unshown = || (!is_shown && !self.has_one_replica(key)).then_some(Event::Election);
-        self.deposed(key, from, to).or_else(unshown)
+        self.deposed(key, since, request).or_else(unshown)
+    }
+
+    /// Why the leader that answered a request may lack what its predecessor did in the row `since`: it was deposed itself, or it was
+    /// elected when it was not in sync.
+    pub(crate) fn behind(&self, key: &str, since: usize, request: Request) -> Option<Event> {
+        let elected = || {
+            let meanwhile = period(self.history, self.began(since), request.answered);
+            let is_seen = |one: &Exposure| one.elected.is_some();
+            let one =
+                self.model.exposures.of(key).find(Risk::UncleanElection, meanwhile, is_seen)?;
+            Some(Event::Failover(one.event))
+        };
+        self.deposed(key, since, request).or_else(elected)
     }
 
     fn has_one_replica(&self, key: &str) -> bool {
@@ -112,14 +107,9 @@ impl Context<'_> {
         self.may_lose || self.promises.topics_differ || !self.around.unclean_elections.is_empty()
     }
 
-    /// Whether no election can have led to a case in these rows: there was none, or the log has a hole at the offset of its record.
-    pub(crate) fn is_uncut(
-        &self,
-        id: KeyId,
-        offset: Option<i64>,
-        rows: Rows,
-        reach: Reach,
-    ) -> bool {
+    /// Whether no election can have led to a case: none put at risk what it rests on, or the log has a hole at the offset of its record.
+    pub(super) fn is_uncut(&self, scope: Scope) -> bool {
+        let Scope { id: Some(id), offset, reach, .. } = scope else { return false };
         let (around, key) = (self.around, self.index.key(id));
         let takes_one = match reach {
             Reach::Record | Reach::Start => true,
@@ -127,13 +117,9 @@ impl Context<'_> {
             Reach::Log => self.promises.config.acks != Some(Acks::None),
             Reach::Unreplicated => false,
         };
-        // Until the history has ended, the row of an election may be yet to come.
         let is_asked = takes_one
             && self.permits_cuts()
-            && around
-                .final_read
-                .as_ref()
-                .is_some_and(|read| read.completed && (around.is_done || !around.is_watch))
+            && self.promises.risks.is_complete
             && self.clock_doubt.is_none();
         // An election cuts off the end of a log, and the new leader gives out those offsets again. But a coordinator that has lost the
         // end of its own log may abort what it had committed.
@@ -150,6 +136,6 @@ impl Context<'_> {
         is_asked
             && ((reach == Reach::Start && !self.promises.removes_records())
                 || offset.is_some_and(is_hole)
-                || self.election_for(id, rows, reach) == Answer::RuledOut)
+                || self.election_for(scope) == Answer::RuledOut)
     }
 }

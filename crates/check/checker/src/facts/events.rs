@@ -1,12 +1,11 @@
 //! The events that excuses rest on, and how an example names them.
 
 use super::Context;
-use super::elections::Reach;
-use super::risks::Rows;
+use super::scope::Scope;
 use crate::observations::FaultPhrases;
-use perjury_history::KeyId;
 use perjury_model::Answer;
-use perjury_model::faults::{Effect, Fault};
+use perjury_model::exposure::{Exposure, Risk};
+use perjury_model::faults::Fault;
 use perjury_model::leaders::{ELECTION_DELAY_NS, Failover};
 
 /// What makes the moves of an excuse possible. The least says most.
@@ -35,13 +34,8 @@ pub(crate) enum Event {
 const UNSHOWN: &str = "The history does not show whether there was an election.";
 
 impl Context<'_> {
-    /// A sentence that names the event of a case in these rows, unless the case and its ruling say it all.
-    pub(crate) fn excused_by(
-        &self,
-        event: Event,
-        id: Option<KeyId>,
-        (rows, reach): (Rows, Reach),
-    ) -> Option<String> {
+    /// A sentence that names the event of a case, unless the case and its ruling say it all.
+    pub(crate) fn excused_by(&self, event: Event, scope: Scope) -> Option<String> {
         let (around, history) = (self.around, self.history);
         let of_fault =
             |fault: &Fault| format!("{} (event {})", fault.phrase(), history.index(fault.row));
@@ -69,10 +63,14 @@ impl Context<'_> {
                 })?)
             }
             Event::LostStorage => {
-                let takes_data = |fault: &Fault| fault.nature.effect == Effect::TakesData;
-                of_fault(around.model.faults.last_during(i64::MIN, time(rows.last)?, takes_data)?)
+                let is_met = |one: &Exposure| self.promises.risks.is_met(one);
+                let own = self.own_exposure(scope, Risk::Storage, &is_met);
+                let any = || {
+                    self.other_exposure(self.until(None, scope.rows.last), Risk::Storage, &is_met)
+                };
+                of_failover(own.or_else(any)?.event)?
             }
-            Event::Election => match self.election_for(id?, rows, reach) {
+            Event::Election => match self.election_for(scope.id.and(Some(scope))?) {
                 Answer::NotRecorded => return Some(UNSHOWN.into()),
                 Answer::RuledOut => return None,
                 Answer::Shown(failover) => of_failover(failover)?,

@@ -30,6 +30,8 @@ pub(super) struct Lookups {
     pub(super) keeping: Keeping,
     ends: OnceLock<Vec<OnceLock<Option<i64>>>>,
     first_uses: OnceLock<Vec<OnceLock<usize>>>,
+    /// By topic-partition and place, the first row in which a record at that place or a later one was sent.
+    first_sends: OnceLock<Vec<OnceLock<Vec<usize>>>>,
     stable: OnceLock<BTreeSet<KeyId>>,
     stored: OnceLock<FxHashSet<(KeyId, Slot)>>,
     seeks: OnceLock<Seeks>,
@@ -116,6 +118,21 @@ impl Context<'_> {
             senders => senders.iter().map(|one| one.invoked).min(),
         };
         *all[id.index()].get_or_init(|| key.slots().map(began).min().flatten().unwrap_or(0))
+    }
+
+    /// The first row in which a record was sent that some version of a log had at this offset or beyond it.
+    pub(super) fn first_sent_from(&self, id: KeyId, offset: i64) -> Option<usize> {
+        let all =
+            self.lookups.first_sends.get_or_init(|| vec![OnceLock::new(); self.index.keys_len()]);
+        let key = self.index.key(id);
+        let rows = all[id.index()].get_or_init(|| {
+            let sent = |slot: Slot| key.first_sent_at(slot).unwrap_or(0);
+            let first = |place: u32| key.values_at(place).into_iter().map(sent).min().unwrap_or(0);
+            let mut rows = Vec::from_iter((0..).take(key.len()).map(first));
+            (1..rows.len()).rev().for_each(|at| rows[at - 1] = rows[at - 1].min(rows[at]));
+            rows
+        });
+        rows.get(key.index_from(offset) as usize).copied()
     }
 
     /// Why a log may be longer than [`Context::end_of`] says.

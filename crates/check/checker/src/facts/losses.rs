@@ -542,7 +542,7 @@ fn without_place(ctx: &Context<'_>) -> Vec<LostTail> {
                 && ctx.clocks.agree(ctx.history, [writer, answer.row])
                 && ctx.is_ok(writer)
                 && ctx.promises.durable(ctx.acks(writer))
-                && ctx.deposed(&answer.key, writer, answer.row).is_none()
+                && ctx.deposed(&answer.key, writer, answer.request()).is_none()
         };
         let unplaced =
             key.slots().filter(|s| key.first_and_last(*s).is_none() && !key.was_polled(*s));

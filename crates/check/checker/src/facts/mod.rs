@@ -30,6 +30,7 @@ pub(crate) mod recovery;
 pub(crate) mod removals;
 pub(crate) mod retention;
 pub(crate) mod risks;
+pub(crate) mod scope;
 mod seeks;
 mod sentences;
 pub(crate) mod sharing;

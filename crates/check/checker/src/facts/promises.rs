@@ -13,14 +13,14 @@
 //! (`min.insync.replicas=1`) and no fsync before the acknowledgement, nothing is promised (KIP-966 describes the case), and neither
 //! if all replicas were hit at once (Kafka design, replication). An fsync helps against a power loss, but not against a damaged disk. Each fault kind declares whether it destroys data
 //! ([`perjury_history::FaultType::takes_data`]). So does the table of the names that other tools use
-//! ([`Effect`](crate::observations::Effect)). `facts::risks` says how far such a fault reaches.
+//! ([`Effect`](crate::observations::Effect)). The model's exposures say how far such a fault reaches.
 
 use super::events::Event;
 use super::excuse::Excuse;
 use super::in_force::InForce;
 use super::producers::Producers;
 use super::retention::Retention;
-use super::risks::{Harms, Risks, Rows};
+use super::risks::{Harms, Risks};
 use super::suspicions::writes;
 use crate::observations::leaves_open;
 use crate::observations::topic;
@@ -33,6 +33,7 @@ use perjury_history::Claim;
 use perjury_history::{
     Acks, Configuration, F, IsolationLevel, KeyId, OpError, Process, Scalar, SubVia,
 };
+use perjury_model::exposure::Coordinator;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -64,7 +65,9 @@ pub(crate) struct Promises {
     pub(crate) asks_for_less: bool,
     /// The faults that may cut a committed log.
     pub(super) risks: Arc<Risks>,
-    /// What they may have done. Only the promises of [one case](Promises::under) have any.
+    /// What they may have done to any log.
+    pub(super) worst: Harms,
+    /// What they may have done to that of a case. Only the promises of [one case](Promises::under) have any.
     pub(crate) harms: Harms,
     /// Whether no election can have caused that case.
     pub(crate) is_uncut: bool,
@@ -127,6 +130,7 @@ impl Promises {
         let asks_for_all = |row: usize| is_weak && history.acks(row) == Some(Acks::All);
         let asks_for_less = |row: usize| !is_weak && is_plain(history, row);
         let retention = Retention::of(&config);
+        let risks = Risks::of(history, around, &config, &coordinators(history, has_transactions));
         Promises {
             topics_differ: in_force.differs(),
             in_force: Arc::new(in_force),
@@ -138,7 +142,8 @@ impl Promises {
             asks_for_less: [Field::Acks, Field::Idempotence]
                 .into_iter()
                 .any(|field| history.rows_that_may_say(field).any(asks_for_less)),
-            risks: Arc::new(Risks::of(history, around, &config)),
+            worst: risks.worst(history),
+            risks: Arc::new(risks),
             harms: Harms::default(),
             is_uncut: false,
             has_transactions,
@@ -324,14 +329,27 @@ impl Promises {
 
     /// Whether a fault may have taken committed records since the operation of this row began.
     pub(super) fn is_cut_since(&self, history: &Recording<'_>, row: usize) -> bool {
-        let rows = || Rows::since(history.pair(row).map_or(0, |other| other.min(row)));
-        self.risks.first.is_some() && self.is_cut_by(self.risks.during(rows(), &|_| true))
+        self.risks.has_any && self.is_cut_by(self.risks.of_send(history, row))
     }
 
     /// Whether consumers subscribe, so that rebalances may move them.
     pub(crate) fn subscribes(&self) -> bool {
         self.config.sub_via.contains(&SubVia::Subscribe)
     }
+}
+
+/// The coordinators on which the clients of a history depend.
+fn coordinators(history: &Recording<'_>, has_transactions: bool) -> Vec<Coordinator> {
+    let is_used = |one: &Coordinator| match one {
+        Coordinator::Group => {
+            history.has(|f| *f == F::Subscribe)
+                || history.says(Field::Group)
+                || history.says(Field::Offsets)
+        }
+        Coordinator::Transaction => has_transactions,
+        Coordinator::Share => history.has_share_groups(),
+    };
+    Coordinator::ALL.into_iter().filter(is_used).collect()
 }
 
 /// The settings of the topics that the history uses.

@@ -80,7 +80,8 @@ fn damage(ctx: &Context<'_>) -> Option<&'static str> {
         Some("A broker had ended or had not come back.")
     } else if faults.has_unhealed() {
         Some("A fault was not healed.")
-    } else if faults.has_left_damage() || promises.under(promises.worst_faults()).storage_at_risk()
+    } else if faults.has_left_damage(promises.risks.observed.last)
+        || promises.under(promises.worst_faults()).storage_at_risk()
     {
         Some("A fault had destroyed stored data, which healing does not undo.")
     } else {

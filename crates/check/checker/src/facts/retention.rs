@@ -18,14 +18,16 @@ use super::Context;
 use super::events::Event;
 use super::excuse::Excuse;
 use super::index::{KeyIndex, Slot};
+use super::risks::Rows;
 use crate::cold::Order;
-use crate::observations::{Field, HIGH_WATERMARK, Op, seeks, sought};
+use crate::observations::{Field, HIGH_WATERMARK, Op, Request, seeks, sought};
 use perjury_history::{Claim, Configuration, F, History, KeyId, Kind, Process};
+use perjury_model::exposure::{Exposed, Exposure, Risk};
 use perjury_spec::moves::{RETENTION_BY_AGE, RETENTION_BY_SIZE};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 const NS_PER_MS: i64 = 1_000_000;
 /// `log.retention.hours` is 168 by default.
@@ -195,8 +197,8 @@ pub(crate) struct Beginnings {
     origin: Option<i64>,
     /// Those of records whose producers set their timestamps, if nothing shows how long ago these are.
     undated: FxHashSet<(KeyId, i64)>,
-    /// The row from which on a fault may have moved the clocks of brokers.
-    clocks_moved: Option<usize>,
+    /// The exposures of each topic-partition, if any fault moved a clock.
+    moved_clocks: BTreeMap<KeyId, Arc<Exposed>>,
 }
 
 impl Beginnings {
@@ -228,15 +230,25 @@ impl Beginnings {
         // A much newer timestamp shows the present.
         all.undated.retain(|place| !all.old.contains_key(place));
         all.origin = origin(ctx, !all.old.is_empty());
-        all.clocks_moved = ctx.model.faults.first_clock_change();
+        if ctx.model.exposures.has_fault(Risk::Clock) {
+            let exposed = |(id, _)| (id, Arc::clone(ctx.model.exposures.of(&ctx.key(id))));
+            all.moved_clocks.extend(ctx.index.keys().map(exposed));
+        }
         all
     }
 
     /// Whether brokers take every record to be as old as its send: no fault moves clocks, and no timestamp is known that may differ.
-    pub(super) fn go_by_the_clock(&self, ctx: &Context<'_>) -> bool {
-        self.clocks_moved.is_none()
+    pub(super) fn go_by_the_clock(&self, ctx: &Context<'_>, id: KeyId) -> bool {
+        !self.has_moved_clock(ctx, id, || Rows::since(ctx.first_use(id)))
             && ctx.overall.newest.is_none()
             && !ctx.history.says(Field::RecordTs)
+    }
+
+    /// Whether a replica that clients read from had a wrong clock in these rows.
+    fn has_moved_clock(&self, ctx: &Context<'_>, id: KeyId, rows: impl Fn() -> Rows) -> bool {
+        let is_met = |one: &Exposure| one.reaches_leader || ctx.promises.reads_from_followers();
+        let exposed = self.moved_clocks.get(&id);
+        exposed.is_some_and(|all| all.find(Risk::Clock, ctx.span(rows()), is_met).is_some())
     }
 
     /// The cluster said where a log begins.
@@ -365,7 +377,10 @@ impl Beginnings {
         let is_reported =
             !retention.is_known && self.highest.get(&id).is_some_and(|answer| is_below(*answer));
         let now = by.and_then(|row| ctx.history.time(row)).or(ctx.around.end);
-        let are_moved = self.clocks_moved.is_some_and(|row| by.is_none_or(|by| row < by));
+        let are_moved = self.has_moved_clock(ctx, id, || Rows {
+            first: key.first_sent_at(slot).unwrap_or(0),
+            last: by.unwrap_or(usize::MAX),
+        });
         let apart = if are_moved { MOVED_CLOCKS_NS } else { CLOCKS_NS };
         let is_old = || {
             let by_timestamp = |ts: &i64| {
@@ -446,7 +461,11 @@ fn may_be_the_end(ctx: &Context<'_>, (id, offset): (KeyId, i64), rows: Range<usi
         .is_some_and(|slot| ctx.was_visible(key, slot, rows.start));
     !was_there
         || ctx.begins_by_age()
-        || ctx.around.shows_failover(ctx.history, &ctx.key(id), rows.start, rows.end)
+        || ctx.around.shows_former_leader(
+            ctx.history,
+            &ctx.key(id),
+            Request::between(rows.start, rows.end),
+        )
 }
 
 /// Whether this row belongs to final reads during which no fault lasted and the topic-partition kept its leader.

@@ -1,14 +1,15 @@
-//! The faults that may cut a committed log, and how far each of them reaches.
-//!
-//! A power loss or an unclean election takes what had been written by its end. It explains neither damage that was seen before it began,
-//! nor damage to what was sent after it.
+//! What the exposures of stored data mean under the settings of a history, and the unclean elections that were requested.
 
-use crate::observations::{FaultTimeline, Recording};
-use perjury_history::{Configuration, Kind};
+use crate::observations::{FaultTimeline, Recording, writes_count};
+use perjury_history::{Configuration, KeyId, Kind, MopRef};
+use perjury_model::Period;
+use perjury_model::exposure::{Coordinator, Exposed, Exposure, Risk, Span};
 use perjury_model::points::{Points, figure};
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
 
-const BEGAN: usize = 0;
-const ENDED: usize = 1;
+const ASKED: usize = 0;
+const DONE: usize = 1;
 
 /// The rows from one to another, both included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,18 +37,42 @@ pub(crate) struct Harms {
     pub(crate) hits_synced: bool,
 }
 
-/// Faults by their rows, each with its nodes if these are known.
-type Faults = Points<Vec<i32>, 2>;
+impl Harms {
+    fn or(self, other: Harms) -> Harms {
+        Harms {
+            elects_unclean: self.elects_unclean || other.elects_unclean,
+            hits_some: self.hits_some || other.hits_some,
+            hits_all: self.hits_all || other.hits_all,
+            hits_synced: self.hits_synced || other.hits_synced,
+        }
+    }
+}
 
-/// All of them, by the field of [`Harms`].
+/// Says whether something is exposed to an event of this kind that passes a test.
+pub(super) type IsExposed<'a> = &'a dyn Fn(Risk, &dyn Fn(&Exposure) -> bool) -> bool;
+
+/// What may cut a committed log.
 #[derive(Debug)]
 pub(crate) struct Risks {
-    elections: Faults,
-    some: Faults,
-    all: Faults,
-    synced: Faults,
-    /// The row in which the first began, if there is any.
-    pub(crate) first: Option<usize>,
+    /// The rows in which clients did or saw anything.
+    pub(super) observed: Rows,
+    /// Whether the history has ended, so that no row of an election is yet to come.
+    pub(super) is_complete: bool,
+    /// Whether some fault destroyed data, or an unclean election was requested.
+    pub(super) has_any: bool,
+    /// By topic-partition, and then those of the coordinators in use. Empty if nothing can cut a log.
+    logs: Vec<Arc<Exposed>>,
+    every_log: OnceLock<Exposed>,
+    /// By the row of each operation that sends, what has put its records at risk since.
+    of_sends: OnceLock<Vec<Harms>>,
+    /// The row of each request for an unclean election.
+    requests: Points<usize, 2>,
+    /// What the header asks for, if the rows do not say when that happened.
+    unplaced: Harms,
+    /// The rows of the faults that destroy even what was synced.
+    of_synced: BTreeSet<usize>,
+    config: Configuration,
+    has_transactions: bool,
 }
 
 impl Risks {
@@ -55,44 +80,155 @@ impl Risks {
         history: &Recording<'_>,
         around: &FaultTimeline,
         config: &Configuration,
+        coordinators: &[Coordinator],
     ) -> Self {
-        let span =
-            |began: usize, ended: Option<usize>| [figure(began), ended.map_or(i64::MAX, figure)];
-        let is_all = |hit: usize| {
-            hit == usize::MAX || config.replication_factor.is_some_and(|all| hit >= all as usize)
-        };
-        let (mut some, mut all, mut synced) = (Vec::new(), Vec::new(), Vec::new());
-        let min_in_sync = config.min_insync_replicas.unwrap_or(1) as usize;
-        for one in around.model.data_losses(min_in_sync) {
-            let fault = (span(one.row, one.ended_in), one.nodes);
-            let spares_synced = history.spares_synced_data(history.spelling(one.row));
-            synced.extend((!spares_synced).then(|| fault.clone()));
-            if is_all(one.replicas) { &mut all } else { &mut some }.push(fault);
-        }
-        // The header names such faults, and the rows do not say when they were.
-        if history.asks_to_take_data() && (history.first() > 0 || some.len() + all.len() == 0) {
-            some.push((span(0, None), Vec::new()));
-            synced.extend(history.asks_to_take_synced_data().then(|| (span(0, None), Vec::new())));
-        }
-        let elections = Vec::from_iter(around.unclean_elections.iter().map(|&row| {
+        let exposures = &around.model.exposures;
+        let has_losses = exposures.has_fault(Risk::Storage);
+        let hits_some = history.asks_to_take_data() && (history.first() > 0 || !has_losses);
+        let hits_synced = hits_some && history.asks_to_take_synced_data();
+        let request = |&row: &usize| {
             let asked = history.pair(row).map_or(row, |other| other.min(row));
-            (span(asked, (history.kind(row) == Kind::Ok).then_some(row)), Vec::new())
-        }));
-        let first = elections.iter().chain(&some).chain(&all).map(|(rows, _)| rows[BEGAN]).min();
-        let [elections, some, all, synced] = [elections, some, all, synced].map(Faults::from_iter);
-        Risks { elections, some, all, synced, first: first.and_then(|row| row.try_into().ok()) }
+            (
+                [figure(asked), if history.kind(row) == Kind::Ok { figure(row) } else { i64::MAX }],
+                asked,
+            )
+        };
+        let has_any = has_losses || hits_some || !around.unclean_elections.is_empty();
+        let mut logs = Vec::new();
+        if has_any || config.unclean_leader_election == Some(true) {
+            let names = (0..).take(history.keys_len()).map(|id| history.key(KeyId(id)).to_string());
+            logs.extend(names.map(|name| exposures.of(&name)).cloned());
+            logs.extend(coordinators.iter().map(|one| exposures.of_coordinator(*one)).cloned());
+        }
+        let losses = exposures.anywhere().all(Risk::Storage).filter_map(|one| one.event.row());
+        let has_ended = around.is_done || !around.is_watch;
+        Risks {
+            observed: observed(history, around),
+            is_complete: has_ended && around.final_read.as_ref().is_some_and(|read| read.completed),
+            has_any,
+            logs,
+            every_log: OnceLock::new(),
+            of_sends: OnceLock::new(),
+            requests: around.unclean_elections.iter().map(request).collect(),
+            unplaced: Harms { hits_some, hits_synced, ..Harms::default() },
+            of_synced: losses
+                .filter(|row| !history.spares_synced_data(history.spelling(*row)))
+                .collect(),
+            config: config.clone(),
+            has_transactions: coordinators.contains(&Coordinator::Transaction),
+        }
     }
 
-    /// The harms of those that overlap these rows and hit such a node.
-    pub(crate) fn during(&self, rows: Rows, has_replica: &dyn Fn(&i32) -> bool) -> Harms {
-        if self.first.is_none() {
+    /// These rows with their times. Nothing was sent before clients began, and no damage was seen after they had finished.
+    pub(super) fn span(&self, history: &Recording<'_>, rows: Rows) -> Span {
+        let last = if rows.last < history.len() { rows.last } else { self.observed.last };
+        let first = rows.first.max(self.observed.first).min(last);
+        let time = |row: usize| (row < history.len()).then(|| history.time(row)).flatten();
+        let (from, to) = (time(first).unwrap_or(i64::MIN), time(last).unwrap_or(i64::MAX));
+        Span { first, last, period: Period { from: from.min(to), to } }
+    }
+
+    /// What can have cut any log of the history. One transaction may write to all of them.
+    pub(super) fn every_log(&self) -> &Exposed {
+        self.every_log.get_or_init(|| {
+            let mut logs = Vec::from_iter(&self.logs);
+            logs.dedup_by(|a, b| Arc::ptr_eq(a, b));
+            let cuts = logs
+                .iter()
+                .flat_map(|log| [Risk::Storage, Risk::UncleanElection].map(|risk| log.all(risk)));
+            cuts.flatten().copied().collect()
+        })
+    }
+
+    /// The row of the first request for an unclean election, or 0 if the header asks for faults that the rows do not show.
+    pub(super) fn first_without_exposure(&self) -> Option<usize> {
+        self.unplaced.hits_some.then_some(0).or_else(|| self.requests.all().least(ASKED).copied())
+    }
+
+    /// Whether all replicas may lack what a fault destroyed.
+    fn hits_all(&self, one: &Exposure) -> bool {
+        // If as many lost data as have to be in sync, the others may have been behind.
+        let in_sync = self.config.min_insync_replicas.unwrap_or(1).max(2) as usize;
+        let hit =
+            if one.lacking.lost < in_sync { one.lacking.lost } else { one.lacking.lost_or_behind };
+        hit == usize::MAX || self.config.replication_factor.is_some_and(|all| hit >= all as usize)
+    }
+
+    /// Whether clients can meet what a fault destroyed. A follower fetches that again, unless no other replica has it.
+    pub(super) fn is_met(&self, one: &Exposure) -> bool {
+        one.reaches_leader
+            || self.config.follower_reads == Some(true)
+            || (one.lacking.lost > 1 && self.hits_all(one))
+    }
+
+    /// What may have harmed something in a span. `is_recorded` says whether the history would show an election there.
+    pub(super) fn harms(&self, span: Span, is_recorded: bool, is_exposed: IsExposed<'_>) -> Harms {
+        if !self.has_any {
             return Harms::default();
         }
-        let [elects_unclean, hits_some, hits_all, hits_synced] =
-            [&self.elections, &self.some, &self.all, &self.synced].map(|faults| {
-                let meanwhile = faults.all().at_most(BEGAN, rows.last).at_least(ENDED, rows.first);
-                meanwhile.any(|nodes| nodes.is_empty() || nodes.iter().any(has_replica))
-            });
-        Harms { elects_unclean, hits_some, hits_all, hits_synced }
+        let requests = self.requests.all().at_most(ASKED, span.last).at_least(DONE, span.first);
+        let has_lost = |is_it: &dyn Fn(&Exposure) -> bool| {
+            is_exposed(Risk::Storage, &|one| self.is_met(one) && is_it(one))
+        };
+        self.unplaced.or(Harms {
+            elects_unclean: requests.exists()
+                && (!(is_recorded && self.is_complete)
+                    || is_exposed(Risk::UncleanElection, &|_| true)),
+            hits_some: has_lost(&|one| !self.hits_all(one)),
+            hits_all: has_lost(&|one| self.hits_all(one)),
+            hits_synced: has_lost(&|one| {
+                one.event.row().is_some_and(|row| self.of_synced.contains(&row))
+            }),
+        })
+    }
+
+    fn harms_to(&self, log: &Exposed, span: Span) -> Harms {
+        let is_recorded = log.is_recorded(span.period.from);
+        self.harms(span, is_recorded, &|risk, is_it| log.find(risk, span, is_it).is_some())
+    }
+
+    /// What may have harmed any log while clients used it.
+    pub(super) fn worst(&self, history: &Recording<'_>) -> Harms {
+        let span = self.span(history, Rows::since(0));
+        self.logs.iter().fold(self.unplaced, |all, log| all.or(self.harms_to(log, span)))
+    }
+
+    /// What may have harmed the records that the operation of this row sent.
+    pub(super) fn of_send(&self, history: &Recording<'_>, row: usize) -> Harms {
+        let of_row = |row: usize| {
+            let other = history.pair(row);
+            let span = self.span(history, Rows::since(other.map_or(0, |other| other.min(row))));
+            if self.has_transactions {
+                return self.harms_to(self.every_log(), span);
+            }
+            let mops = [row].into_iter().chain(other).flat_map(|row| history.mops(row));
+            let keys = BTreeSet::from_iter(mops.filter_map(|mop| match mop {
+                MopRef::Send { key, .. } => Some(key),
+                _ => None,
+            }));
+            let harms = keys.into_iter().map(|id| self.harms_to(&self.logs[id.index()], span));
+            harms.fold(self.unplaced, Harms::or)
+        };
+        let of_all = || {
+            let mut all = vec![Harms::default(); history.len()];
+            history.client_rows(writes_count, |_| true).for_each(|row| all[row] = of_row(row));
+            all
+        };
+        if self.has_any { self.of_sends.get_or_init(of_all)[row] } else { Harms::default() }
+    }
+}
+
+/// The rows from the first operation to the last that can show damage.
+fn observed(history: &Recording<'_>, around: &FaultTimeline) -> Rows {
+    let is_operation = |row: &usize| history.process(*row).is_some_and(|one| one.is_client());
+    let last = [
+        (0..history.len()).rfind(is_operation),
+        around.final_read.as_ref().map(|read| read.end),
+        around.beginnings.last().map(|(row, _)| *row),
+        around.recoveries.last().map(|(row, _)| *row),
+    ];
+    Rows {
+        first: (0..history.len()).find(is_operation).unwrap_or(0),
+        last: last.into_iter().flatten().max().unwrap_or(usize::MAX),
     }
 }

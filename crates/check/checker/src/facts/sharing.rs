@@ -5,9 +5,10 @@ use super::events::Event;
 use super::excuse::Excuse;
 use crate::observations::Op;
 use perjury_history::{KeyId, Kind, MopRef};
+use perjury_model::Period;
+use perjury_model::exposure::{Exposure, Risk};
 use perjury_model::faults::{Fault, ShareFetchEffect};
 use perjury_model::points::Points;
-use perjury_model::{Answer, Period};
 use perjury_report::words;
 use perjury_spec::moves::LOCK_EXPIRY;
 use perjury_spec::share::{self, Acknowledged, Breach, Events, Limits, Record, Reply, State};
@@ -267,19 +268,23 @@ impl Partition<'_> {
 
 impl Events for Partition<'_> {
     fn has_election(&self, from: i64, to: i64) -> bool {
-        let around = self.ctx.around;
-        if around.model.leaders.records_failovers(self.key, from) {
-            around.model.leaders.failover(self.key, Period { from, to }) != Answer::RuledOut
+        let (model, exposed) = (self.ctx.model, self.ctx.model.exposures.of(self.key));
+        if exposed.is_recorded(from) {
+            exposed.recent(Risk::Leader, Period { from, to }, |_| true).is_some()
         } else {
             // Perjury records every leader that it sees.
-            around.model.leader_changes.next(Some(self.key), from).is_some()
+            model.leader_changes.next(Some(self.key), from).is_some()
         }
     }
 
     fn has_former_leader(&self, since: i64, asked: i64, answered: i64) -> bool {
-        let fetch = Period { from: asked, to: answered };
-        self.has_election(since, answered)
-            && !self.ctx.model.former_leaders_were_gone(self.key, since, fetch)
+        let exposed = self.ctx.model.exposures.of(self.key);
+        if !exposed.is_recorded(since) {
+            return self.has_election(since, answered);
+        }
+        // A leader that was deposed before the record was sent never showed it to anybody.
+        let had_record = |one: &Exposure| one.elected.is_none_or(|elected| since <= elected);
+        exposed.find(Risk::Leader, Period { from: asked, to: answered }, had_record).is_some()
     }
 
     fn has_lost_connection(&self, from: i64, to: i64) -> bool {

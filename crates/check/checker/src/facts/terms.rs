@@ -4,13 +4,16 @@
 //! strongest promises of a history prohibit. Each case and each damaged record is then judged by its own [`Terms`].
 
 use super::Context;
-use super::elections::Reach;
 use super::in_force::Durability;
 use super::producers::Weakest;
 use super::promises::Promises;
 use super::risks::{Harms, Rows};
+use super::scope::{Scope, Since};
 use perjury_history::KeyId;
+use perjury_model::Answer;
+use perjury_model::exposure::{Exposure, Risk};
 use std::borrow::Cow;
+use std::cell::Cell;
 
 /// How the promises of one case differ from the strongest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -34,19 +37,10 @@ impl Terms {
     }
 }
 
-/// Since when a fault that cuts logs may explain a case.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Since {
-    /// Since the first of its operations began: it rests on nothing older.
-    Operations,
-    /// Since its topic-partition was first used: positions and committed offsets outlast the records that they point to.
-    FirstUse,
-}
-
 impl Promises {
     /// The terms of what every fault of the history reaches.
     pub(crate) fn worst_faults(&self) -> Terms {
-        Terms { harms: self.risks.during(Rows::since(0), &|_| true), ..Terms::default() }
+        Terms { harms: self.worst, ..Terms::default() }
     }
 
     /// These promises under the terms of one case.
@@ -67,21 +61,15 @@ impl Promises {
 }
 
 impl Context<'_> {
-    /// The terms of what these operations did in a topic-partition, over these rows.
-    pub(crate) fn terms(
-        &self,
-        id: Option<KeyId>,
-        operations: &[usize],
-        rows: Rows,
-        since: Since,
-    ) -> Terms {
+    /// The terms of what these operations did.
+    pub(crate) fn terms(&self, operations: &[usize], scope: Scope) -> Terms {
         let promises = self.promises;
-        let name = || id.map(|id| self.key(id)).unwrap_or_default();
+        let name = || scope.id.map(|id| self.key(id)).unwrap_or_default();
         Terms {
-            topic: promises.topics_differ.then(|| promises.in_force.during(&name(), rows)),
+            topic: promises.topics_differ.then(|| promises.in_force.during(&name(), scope.rows)),
             producers: promises.weakest(self.history, operations),
-            harms: promises.risks.first.map(|_| self.harms(id, rows, since)).unwrap_or_default(),
-            is_uncut: false,
+            harms: self.harms(scope),
+            is_uncut: self.is_uncut(scope),
         }
     }
 
@@ -96,9 +84,31 @@ impl Context<'_> {
     /// Whether a log may have lost committed records between its first use and this row.
     pub(crate) fn may_be_cut(&self, id: Option<KeyId>, last: usize) -> bool {
         let promises = self.promises;
-        let harms = |_| self.harms(id, Rows { first: last, last }, Since::FirstUse);
-        promises.unclean()
-            || promises.risks.first.map(harms).is_some_and(|harms| promises.is_cut_by(harms))
+        if !promises.unclean() && !promises.risks.has_any {
+            return false;
+        }
+        let scope = self.until(id, last);
+        (promises.unclean() && self.election(scope, Risk::UncleanElection) != Answer::RuledOut)
+            || promises.is_cut_by(self.harms(scope))
+    }
+
+    /// The row before which no fault and no request for an election can have cut a log.
+    pub(super) fn first_harm(&self, id: KeyId) -> Option<usize> {
+        let risks = &self.promises.risks;
+        let first = Cell::new(risks.first_without_exposure());
+        self.is_exposed(self.until(Some(id), usize::MAX), Risk::Storage, &|one| {
+            first.set(
+                first.get().into_iter().chain(risks.is_met(one).then_some(one.span.first)).min(),
+            );
+            false
+        });
+        first.get()
+    }
+
+    /// All that a log held from its first use until this row.
+    pub(super) fn until(&self, id: Option<KeyId>, last: usize) -> Scope {
+        let first = id.map_or(0, |id| self.first_use(id)).min(last);
+        Scope { since: Since::FirstUse, ..Scope::whole(id, Rows { first, last }) }
     }
 
     /// Whether the records that were acknowledged in this row stay for good.
@@ -106,41 +116,20 @@ impl Context<'_> {
         self.promises.lasts(self.history, writer)
     }
 
-    fn harms(&self, id: Option<KeyId>, rows: Rows, since: Since) -> Harms {
-        let harms = self.harms_to(id, rows, since, &|_| true);
-        // A follower fetches again what a power loss has taken. Clients meet that loss only if it becomes the leader first.
-        let is_of_leader_alone = |id: &KeyId| {
-            harms == Harms { hits_some: true, ..Harms::default() }
-                && !self.promises.reads_from_followers()
-                && !self.rests_on_coordinator(*id, Reach::Log)
-        };
-        let Some(key) = id.filter(is_of_leader_alone).map(|id| self.key(id)) else { return harms };
-        self.harms_to(id, rows, since, &|node| self.model.leaders.may_have_led(&key, *node))
+    fn harms(&self, scope: Scope) -> Harms {
+        let risks = &self.promises.risks;
+        if !risks.has_any {
+            return Harms::default();
+        }
+        let is_back = self.reaches_back(scope, Risk::Storage);
+        let span = if is_back { self.whole_span(scope) } else { self.span(scope.rows) };
+        let is_recorded = scope.id.is_some_and(|id| self.exposed(id).is_recorded(span.period.from));
+        risks.harms(span, is_recorded, &|risk, is_it| self.is_exposed(scope, risk, is_it))
     }
 
-    /// What the faults of the nodes that `matter` may have done.
-    fn harms_to(
-        &self,
-        id: Option<KeyId>,
-        rows: Rows,
-        since: Since,
-        matter: &dyn Fn(&i32) -> bool,
-    ) -> Harms {
-        // Clocks that disagree may put a fault anywhere.
-        let rows = if self.clock_doubt.is_some() { Rows::since(0) } else { rows };
-        if since == Since::FirstUse {
-            let first = id.map_or(0, |id| self.first_use(id)).min(rows.first);
-            return self.promises.risks.during(Rows { first, ..rows }, matter);
-        }
-        // A single replica is its leader. The coordinator of a transaction may be anywhere.
-        let is_alone = |id: &KeyId| {
-            self.promises.config.replication_factor == Some(1)
-                && !self.index.key(*id).producers.has_transactions
-        };
-        let replicas = id.filter(is_alone).and_then(|id| self.model.logs.of(&self.key(id)));
-        let terms = replicas.map_or(&[][..], |replicas| replicas.leaders());
-        self.promises.risks.during(rows, &|node| {
-            matter(node) && (terms.is_empty() || terms.iter().any(|term| term.node == *node))
-        })
+    fn is_exposed(&self, scope: Scope, risk: Risk, is_it: &dyn Fn(&Exposure) -> bool) -> bool {
+        self.own_exposure(scope, risk, is_it)
+            .or_else(|| self.other_exposure(scope, risk, is_it))
+            .is_some()
     }
 }

@@ -98,9 +98,7 @@ impl Found {
             let own = || best.iter().filter(|(_, of, ..)| *of == at);
             let examples = (kind.tell)(&Vec::from_iter(own().map(|(_, _, one, _)| one.place)));
             for (&((class, rank), _, one, ruling), mut example) in own().zip(examples) {
-                if let Some(why) =
-                    one.event.and_then(|event| ctx.excused_by(event, rank.key, one.span))
-                {
+                if let Some(why) = one.event.and_then(|event| ctx.excused_by(event, one.scope)) {
                     example.sentence += &format!(" {why}");
                 }
                 all.entry(class).or_default().listed.push(Listed {

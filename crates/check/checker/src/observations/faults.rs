@@ -141,7 +141,7 @@ impl FaultTimeline {
                 }
                 None if is_client(history, i) => all.altered(i, history.op(i), outcome, value),
                 None => match Testimony::at(history, i) {
-                    Some(Testimony::StoredLog(log)) => model.stored_log(log),
+                    Some(Testimony::StoredLog(log)) => model.stored_log(i, log),
                     Some(Testimony::LateEnds { requests }) => model.late_ends(requests),
                     other => all.witnessed.see(i, other),
                 },

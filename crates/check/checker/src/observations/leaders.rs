@@ -5,8 +5,25 @@ use perjury_history::History;
 use perjury_model::Period;
 use perjury_model::leaders::{ELECTION_DELAY_NS, Failover};
 
+/// A request to the leader of a topic-partition.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Request {
+    /// The rows in which it began and ended.
+    pub(crate) asked: usize,
+    pub(crate) answered: usize,
+    /// The leader epoch in its answer.
+    pub(crate) epoch: Option<i64>,
+}
+
+impl Request {
+    /// One whose answer has no leader epoch.
+    pub(crate) fn between(asked: usize, answered: usize) -> Request {
+        Request { asked, answered, epoch: None }
+    }
+}
+
 impl FaultTimeline {
-    /// The event through which a topic-partition may have had two leaders between two rows.
+    /// The event through which a topic-partition may have had two leaders between two rows, or shortly before them.
     pub(crate) fn failover(
         &self,
         history: &History,
@@ -17,29 +34,34 @@ impl FaultTimeline {
         self.model.failover(key, period(history, from, to))
     }
 
-    /// The event through which its leader, a follower or a coordinator may have failed between two rows.
-    pub(crate) fn any_failover(
+    /// The event after which a deposed or restarted leader can have answered a request without what was known in the row `since`.
+    pub(crate) fn former_leader(
         &self,
         history: &History,
         key: &str,
-        from: usize,
-        to: usize,
+        since: usize,
+        Request { asked, answered, epoch }: Request,
     ) -> Option<Failover> {
-        self.model.any_failover(key, period(history, from, to))
+        let since = history.time(since).unwrap_or(i64::MIN);
+        self.model.former_leader(key, since, period(history, asked, answered), epoch)
     }
 
-    /// As [`Self::failover`], except that a fault of an unknown name deposes no leader.
-    pub(crate) fn shows_failover(
+    /// Whether there is such an event during the request itself. A fault of an unknown name is none.
+    pub(crate) fn shows_former_leader(
         &self,
         history: &History,
         key: &str,
-        from: usize,
-        to: usize,
+        request: Request,
     ) -> bool {
-        self.model.leaders.failover(key, period(history, from, to)).event().is_some()
+        let Request { asked, answered, epoch } = request;
+        self.model
+            .exposures
+            .of(key)
+            .former_leader(period(history, asked, answered), epoch)
+            .is_some()
     }
 
-    /// Whether no fault reached a broker and the topic-partition kept its leader between two rows, or shortly before them.
+    /// Whether every replica worked and the topic-partition kept its leader between two rows, or shortly before them.
     pub(crate) fn is_steady(
         &self,
         history: &History,
@@ -49,18 +71,18 @@ impl FaultTimeline {
     ) -> bool {
         let Period { from, to } = period(history, first, last);
         self.model
-            .leaders
+            .exposures
             .is_steady(key, Period { from: from.saturating_sub(ELECTION_DELAY_NS), to })
     }
 
-    /// Whether no fault reached a broker and the topic-partition kept its leader during the final read.
+    /// Whether every replica worked and the topic-partition kept its leader during the final read.
     pub(crate) fn is_final_read_calm(&self, history: &History, key: &str) -> bool {
         let Some(read) = &self.final_read else { return false };
         // A read that has not ended has no row for its end.
         let end = history.time(read.end).filter(|_| read.end > read.begin).unwrap_or(i64::MAX);
         history
             .time(read.begin)
-            .is_some_and(|from| self.model.leaders.is_steady(key, Period { from, to: end }))
+            .is_some_and(|from| self.model.exposures.is_steady(key, Period { from, to: end }))
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) use faults::{Described, FaultTimeline, FinalRead};
 pub(crate) use fields::{Field, RecordKey};
 pub(crate) use header::{Recorder, kafka_version};
 pub(crate) use keys::{is_renamed, is_used, topic, topic_of, unplaced_keys};
-pub(crate) use leaders::period;
+pub(crate) use leaders::{Request, period};
 pub(crate) use members::Start;
 pub(crate) use moves::{
     Move, has_rebalance_log, moves, seeks, sought, sought_keys, sought_names, unsettles,

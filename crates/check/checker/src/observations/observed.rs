@@ -3,7 +3,7 @@
 
 use super::members::{Members, Overlap};
 use super::values::{Asked, asked_end, is_offset_or_none, object, offset_in};
-use super::{Field, Offsets, Op, Recording, Start, has_failed, moves, period};
+use super::{Field, Offsets, Op, Recording, Request, Start, has_failed, moves, period};
 use perjury_history::{Claim, F, Kind, OpError, Process};
 use perjury_model::Model;
 use perjury_model::commits::{Commit, Commits};
@@ -57,6 +57,19 @@ pub(crate) struct Ends {
     pub(crate) figures: [Option<i64>; 4],
     /// The offset of the first record that may be there, if it was reported.
     pub(crate) beginning: Option<i64>,
+}
+
+impl Ends {
+    /// The request, with the leader epoch of its answer.
+    pub(crate) fn request(&self) -> Request {
+        Request { asked: self.invoked, answered: self.row, epoch: self.figures[LEADER_EPOCH] }
+    }
+
+    /// That for one of its figures. The last stable offset takes a request of its own, whose leader epoch is not recorded.
+    pub(crate) fn request_of(&self, figure: usize) -> Request {
+        let request = self.request();
+        Request { epoch: request.epoch.filter(|_| figure != LAST_STABLE), ..request }
+    }
 }
 
 /// The names of [`Ends::figures`] in words.

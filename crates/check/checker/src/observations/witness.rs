@@ -5,6 +5,7 @@ use perjury_history::recovery::Stall;
 use perjury_history::responses::{Call, Defect, InvalidResponse};
 use perjury_history::trace::Trace;
 use perjury_history::witness::{Difference, Mismatch, Testimony};
+use perjury_model::exposure::{Exposure, Risk};
 use perjury_model::{Answer, Period};
 
 /// How librdkafka's threads are named, and the threads in which the worker does nothing but call it.
@@ -165,7 +166,13 @@ impl FaultTimeline {
         match response.defect {
             // Kafka sends the bytes of its segments as they are, and the checksum does not cover the base offset.
             Defect::DamagedBatch | Defect::DisorderedBatches => {
-                self.model.faults.has_left_damage_by(response.time)
+                let has_damaged = |one: &Exposure| {
+                    let fault = one.event.row().and_then(|row| self.model.faults.begun_in(row));
+                    fault.is_some_and(|own| {
+                        own.nature.leaves_damage && own.start <= Some(response.time)
+                    })
+                };
+                self.model.exposures.of(key).all(Risk::Storage).any(has_damaged)
             }
             // A log that was cut gives out its offsets again. The rules about lost records judge whether it may be.
             Defect::OverlappingOffsets => {
@@ -174,7 +181,7 @@ impl FaultTimeline {
                     Period { from: response.contradicts.unwrap_or(i64::MIN), to: response.time };
                 self.deleted.contains_key(topic)
                     || self.recreated.contains(topic)
-                    || !matches!(self.model.leaders.failover(key, period), Answer::RuledOut)
+                    || self.model.exposures.of(key).failover(period) != Answer::RuledOut
             }
             _ => false,
         }

@@ -4,11 +4,11 @@
 use super::about::{About, Unit};
 use super::descriptor::{Clock, Confirmation, Rule};
 use crate::facts::Context;
-use crate::facts::elections::Reach;
 use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::reach::{Damage, Sorting, Subject};
 use crate::facts::risks::Rows;
+use crate::facts::scope::{Reach, Scope};
 use crate::facts::terms::Terms;
 use crate::ledger::Spans;
 use crate::par::locked;
@@ -118,6 +118,28 @@ impl<'a> Case<'a> {
         }
     }
 
+    /// What it rests on.
+    fn scope(&self, ctx: &Context<'_>, rule: &Rule) -> Scope {
+        let offset = match (self.reach, self.about) {
+            (Reach::Record, _) | (_, About::Place) => self.offset,
+            (_, About::Offset(offset)) => Some(self.offset.map_or(offset, |own| own.min(offset))),
+            (_, About::Record(slot) | About::Torn(slot)) => {
+                self.key.and_then(|id| ctx.index.key(id).first_offset(slot))
+            }
+            (_, About::Either(both)) => both.into_iter().flatten().min(),
+            // A jump rests on the position that it began at.
+            (_, About::Reversed(jump) | About::Skipped(jump)) => jump.from.1,
+            (_, About::Transaction(_)) => None,
+        };
+        Scope {
+            id: self.key,
+            rows: self.span(ctx),
+            offset,
+            since: rule.faults_since,
+            reach: self.reach,
+        }
+    }
+
     /// The lightest cases make the best examples, and then the earliest.
     pub(super) fn weight(self, weight: i64) -> Self {
         Case { weight, ..self }
@@ -145,7 +167,7 @@ pub(crate) struct Grounds {
 }
 
 impl Grounds {
-    fn of(ctx: &Context<'_>, rule: &Rule, case: &Case<'_>, rows: Rows) -> Self {
+    fn of(ctx: &Context<'_>, rule: &Rule, case: &Case<'_>, scope: Scope) -> Self {
         let (key, own) = (case.key(), || case.rows.iter().copied());
         let spans_clocks = ctx.clock_doubt.is_some()
             && match rule.clock {
@@ -163,13 +185,11 @@ impl Grounds {
         Grounds {
             key,
             excuse: case.excuse,
-            terms: ctx
-                .terms(key, case.rows, rows, rule.faults_since)
-                .uncut(key.is_some_and(|id| ctx.is_uncut(id, case.offset, rows, case.reach))),
+            terms: ctx.terms(case.rows, scope),
             was_read: case.was_read && case.excuse.is_none(),
             spans_clocks,
             is_specified,
-            follows_cut: is_specified && ctx.may_be_cut(key, rows.last),
+            follows_cut: is_specified && ctx.may_be_cut(key, scope.rows.last),
         }
     }
 }
@@ -225,7 +245,7 @@ pub(crate) struct Candidate {
     pub(crate) place: usize,
     /// The event of its own excuse, and where to look for an election.
     pub(crate) event: Option<Event>,
-    pub(crate) span: (Rows, Reach),
+    pub(crate) scope: Scope,
 }
 
 /// The cases that have the same grounds.
@@ -272,9 +292,9 @@ impl Bulks<'_> {
                 }
             }
         }
-        let rows = case.span(self.ctx);
+        let scope = case.scope(self.ctx, &self.rule);
         let (grounds, all) =
-            (Grounds::of(self.ctx, &self.rule, case, rows), self.by_key.entry(key).or_default());
+            (Grounds::of(self.ctx, &self.rule, case, scope), self.by_key.entry(key).or_default());
         let at = all
             .iter()
             .position(|bulk| (bulk.grounds, bulk.class) == (grounds, class))
@@ -299,8 +319,8 @@ impl Bulks<'_> {
                 .filter_map(|row| self.ctx.history.time(self.ctx.invoked(*row).unwrap_or(*row)));
             extent.ticks.extend(began.min().map(|time| time.div_euclid(TICK_NS)));
         }
-        let (event, span) = (case.excuse.map(|own| own.event), (rows, case.reach));
-        let own = Candidate { weight, row, number: self.added, place: free, event, span };
+        let event = case.excuse.map(|own| own.event);
+        let own = Candidate { weight, row, number: self.added, place: free, event, scope };
         self.added += 1;
         if best.len() < most.max(1) {
             best.push(own);

@@ -78,11 +78,8 @@ fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             continue;
         };
         if beginning < below {
-            let deposed = || {
-                let is_settled = ctx.kept_its_leader(&ends.key, deletion, ends.row);
-                (!is_settled).then(|| ctx.deposed(&ends.key, deletion, ends.row)).flatten()
-            };
-            let excuse = undone(ctx, deletion, ends.row).or_else(|| former_leader(deposed()?));
+            let behind = || former_leader(ctx.behind(&ends.key, deletion, ends.request())?);
+            let excuse = undone(ctx, &ends.key, deletion, ends.row).or_else(behind);
             tally.add(
                 Case::new(ends.row, ctx.key_named(&ends.key), &[deletion, ends.row]).excuse(excuse),
                 (ends, beginning, below, deletion),

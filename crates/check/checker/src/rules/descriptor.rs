@@ -5,7 +5,7 @@ use crate::catalogue::Entry;
 use crate::facts::Context;
 use crate::facts::premises::Premise;
 use crate::facts::reach::Damage;
-use crate::facts::terms::Since;
+use crate::facts::scope::Since;
 use crate::observations::{Observed, Recording};
 use perjury_history::printed::{Batch, Remark};
 use perjury_history::{Claim, Configuration};

@@ -174,7 +174,8 @@ fn above_stable(reads: &Reads<'_>, tally: &mut Tally<'_, Details>) {
         if key.offset_at(place) >= stable {
             let own = ends.process.is_some()
                 && ctx.history.process(read) == ends.process.map(Process::Client);
-            let deposed = (!own).then(|| ctx.perhaps_deposed(&ends.key, read, ends.row)).flatten();
+            let request = ends.request_of(LAST_STABLE);
+            let deposed = (!own).then(|| ctx.perhaps_deposed(&ends.key, read, request)).flatten();
             tally.add(
                 Case::new(ends.row, id, &[read, ends.row])
                     .about(About::Record(slot))

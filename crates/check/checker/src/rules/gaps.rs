@@ -3,8 +3,8 @@
 
 use super::{About, Case, Cases, Rule, Tally};
 use crate::facts::Context;
-use crate::facts::elections::Reach;
 use crate::facts::passed_over::{Class, Passed};
+use crate::facts::scope::Reach;
 use crate::report::Example;
 
 /// The cases of this class, each with its sentence.

@@ -25,10 +25,12 @@ use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::facts::excuse::Need;
 use crate::facts::risks::Rows;
+use crate::facts::scope::Scope;
 use crate::observations::{Committed, Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
 use crate::words::duration;
 use perjury_history::Claim;
 use perjury_history::printed::Batch;
+use perjury_model::Period;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
@@ -145,16 +147,18 @@ fn in_dumps<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 
 /// A coordinator ends only the transactions in its log, and a fault before this row may have taken the end of that log.
 fn forgotten_by_coordinator(ctx: &Context<'_>, row: usize) -> Option<Excuse> {
-    let terms = ctx.terms(None, &[], Rows { first: 0, last: row }, Since::Operations);
+    let terms = ctx.terms(&[], Scope::whole(None, Rows { first: 0, last: row }));
     ctx.promises.under(terms).lost_storage()
 }
 
-/// The failover that may have kept a transaction open between two rows. Perjury's own runs wait for the cluster to recover instead.
-fn hindrance(ctx: &Context<'_>, key: &str, from: usize, to: usize) -> Option<Excuse> {
+/// The failover that may have kept a transaction open for longer than `limit` after it was seen in this row. Perjury's own runs wait for
+/// the cluster to recover instead.
+fn hindrance(ctx: &Context<'_>, key: &str, seen: usize, limit: i64) -> Option<Excuse> {
     if ctx.history.recorder == Recorder::Perjury {
         return None;
     }
-    let failover = ctx.around.any_failover(ctx.history, key, from, to)?;
+    let from = ctx.history.time(seen)?;
+    let failover = ctx.model.any_failover(key, Period { from, to: from.saturating_add(limit) })?;
     Some(Excuse::unspecified(FAULT, Event::Failover(failover)))
 }
 
@@ -175,7 +179,8 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 let (Some(from), Some(to)) = times else { continue };
                 let stood = to.saturating_sub(from);
                 if stood > limit && !is_reported {
-                    let hindrance = hindrance(ctx, &ends.key, first.row, ends.invoked);
+                    let hindrance =
+                        hindrance(ctx, &ends.key, first.row, declared.map_or(stood, self::limit));
                     since.insert(
                         &ends.key,
                         if hindrance.is_some() { (ends, false) } else { (first, true) },
@@ -229,7 +234,9 @@ fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         if stood <= limit(declared.unwrap_or(TIMEOUT_MS)) {
             continue;
         }
-        let excuse = if let Some(hindrance) = hindrance(ctx, &at.1, first.row, last.invoked) {
+        let excuse = if let Some(hindrance) =
+            hindrance(ctx, &at.1, first.row, declared.map_or(stood, limit))
+        {
             Some(hindrance)
         } else if declared.is_none() && stood <= limit(TIMEOUT_MAX_MS) {
             Some(Excuse::unless(Need::TransactionTimeout, UNSAID))

@@ -22,8 +22,8 @@ use super::{
 };
 use crate::catalogue::log;
 use crate::facts::Context;
-use crate::facts::elections::Reach;
 use crate::facts::index::{KeyIndex, Slot};
+use crate::facts::scope::Reach;
 use crate::observations::{self, writes_count};
 use crate::options::Contract;
 use crate::report::Example;

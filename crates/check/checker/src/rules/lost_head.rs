@@ -9,12 +9,12 @@
 use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
-use crate::facts::elections::Reach;
 use crate::facts::fates::{Damaged, Proof};
 use crate::facts::index::Slot;
 use crate::facts::losses::wrote_all;
 use crate::facts::premises::OF_LOSS;
 use crate::facts::retention::{Beginning, Shown};
+use crate::facts::scope::Reach;
 use crate::observations::seeks;
 use crate::report::Example;
 use crate::words::capital;

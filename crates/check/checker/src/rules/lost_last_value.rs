@@ -12,10 +12,10 @@ use super::{
 };
 use crate::catalogue::durability;
 use crate::facts::Context;
-use crate::facts::elections::Reach;
 use crate::facts::index::Slot;
 use crate::facts::last_values::LostLastValue;
 use crate::facts::premises::OF_LOSS;
+use crate::facts::scope::Reach;
 use crate::words::capital;
 use perjury_history::KeyId;
 use rustc_hash::FxHashMap;

@@ -17,10 +17,10 @@
 use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
-use crate::facts::elections::Reach;
 use crate::facts::fates::{Damaged, KeyFates, Proof};
 use crate::facts::index::Slot;
 use crate::facts::premises::OF_LOSS;
+use crate::facts::scope::Reach;
 use crate::report::Example;
 use perjury_history::KeyId;
 

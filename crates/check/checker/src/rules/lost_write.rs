@@ -20,10 +20,10 @@
 use super::{About, Case, Cases, Clock, Confirmation, Damage, Promise, Prover, Rule, Since, Tally};
 use crate::catalogue::durability;
 use crate::facts::Context;
-use crate::facts::elections::Reach;
 use crate::facts::index::{KeyIndex, Slot};
 use crate::facts::losses::{Lost, bound, excuse};
 use crate::facts::premises::OF_LOSS;
+use crate::facts::scope::Reach;
 use crate::report::Example;
 use crate::words::capital;
 use serde_json::json;

@@ -92,7 +92,7 @@ use self::descriptor::Confirmation;
 use crate::facts::Context;
 use crate::facts::premises::Premise;
 use crate::facts::reach::Damage;
-use crate::facts::terms::Since;
+use crate::facts::scope::Since;
 use crate::observations::Field;
 use perjury_history::KeyId;
 use perjury_report::promise::Promise;

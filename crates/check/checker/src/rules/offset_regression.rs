@@ -288,7 +288,7 @@ fn backwards<'a>(
                 }));
                 // An election does not excuse an answer that is also below one from long after that election.
                 let since = latest.filter(lower).unwrap_or(earlier).row;
-                own.or_else(|| ctx.perhaps_deposed(&later.key, since, later.row))
+                own.or_else(|| ctx.perhaps_deposed(&later.key, since, later.request_of(figure)))
             };
             let excuse = if may_be_stable {
                 behind_a_transaction()

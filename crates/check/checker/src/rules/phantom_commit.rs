@@ -27,6 +27,7 @@ use crate::facts::Context;
 use crate::facts::expiry::{deletion, expired, unknown_members};
 use crate::facts::lookups::rows_in;
 use crate::facts::risks::Rows;
+use crate::facts::scope::Scope;
 use crate::observations::{Committed, Op, asked_offsets};
 use crate::report::Example;
 use perjury_history::{Claim, F, IsolationLevel, Kind};
@@ -119,7 +120,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             |(from, _)| commits.is_none_or(|c| !c.has_since(from, offset..=offset, seen.row));
         if let Some((_, deletion)) = deletion.filter(|rows| is_gone(*rows)) {
             let rows = Rows { first: ctx.began(deletion), last: seen.row };
-            let terms = ctx.terms(None, &[], rows, Since::Operations);
+            let terms = ctx.terms(&[], Scope::whole(None, rows));
             let unknown = || unknown_members(ctx, &seen.at.0, (deletion, next_given(ctx, seen)));
             let excuse = ctx.promises.under(terms).lost_storage().or_else(unknown);
             tally.add(

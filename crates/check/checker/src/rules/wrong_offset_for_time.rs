@@ -21,6 +21,8 @@ use crate::facts::Context;
 use crate::facts::excuse::Excuse;
 use crate::facts::excuse::Need;
 use crate::facts::index::Slot;
+use crate::facts::suspicions::outside::undone;
+use crate::observations::Request;
 use crate::observations::{Ends, HIGH_WATERMARK, TimeLookup, time_lookups};
 use crate::report::Example;
 use crate::words::capital;
@@ -160,8 +162,8 @@ fn passed(
             return None;
         }
         table.sent_at(slot).or_else(|| table.first_read(slot))?;
-        let deposed =
-            answer.offset.is_none().then(|| ctx.deposed(&ctx.key(key), invoked, row)).flatten();
+        let deposed = || ctx.deposed(&ctx.key(key), invoked, Request::between(invoked, row));
+        let deposed = answer.offset.is_none().then(deposed).flatten();
         Some((
             Evidence::Record(offset, ts),
             deposed.map(|event| Excuse::unspecified(FORMER, event)),
@@ -189,8 +191,11 @@ fn other(ctx: &Context<'_>, times: &Times, answer: &Answer) -> Option<Evidence> 
     {
         return table.writer(slot).map(Evidence::Unsent);
     }
-    let stays =
-        |ended: usize| ctx.around.failover(ctx.history, &ctx.key(key), ended, row).is_none();
+    let stays = |ended: usize| {
+        let name = ctx.key(key);
+        ctx.behind(&name, ended, Request::between(invoked, row)).is_none()
+            && undone(ctx, &name, ended, row).is_none()
+    };
     ctx.removals().first_beyond(key, offset, invoked, stays).map(Evidence::Deleted)
 }
 
@@ -204,7 +209,7 @@ fn beyond(ctx: &Context<'_>, answer: &Answer) -> Option<(Evidence, Option<Excuse
     let reported = ctx.observed().ends.iter().find(is_later).and_then(|ends| {
         let end = ends.figures[0].filter(|_| !table.producers.has_transactions);
         let end = ends.figures[HIGH_WATERMARK].or(end).filter(|end| *end <= offset)?;
-        let has_moved = ctx.deposed(&name, answer.row, ends.row).is_some();
+        let has_moved = ctx.behind(&name, answer.row, ends.request()).is_some();
         (!has_moved).then_some((Evidence::End(end, Some(ends.row)), None))
     });
     reported.or_else(|| {

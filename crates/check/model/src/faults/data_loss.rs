@@ -1,71 +1,47 @@
 //! The faults that can take from brokers what they had written or remembered.
 
 use super::{Effect, Fault, Faults};
-use crate::Model;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// Kafka writes its log start offsets to disk this often (`log.flush.start.offset.checkpoint.interval.ms`).
-const CHECKPOINT_NS: i64 = 60_000_000_000;
-
-/// A fault that destroys stored data.
+/// The brokers that may lack what a fault destroyed.
 #[derive(Debug, Clone)]
-pub struct DataLoss {
-    /// The row in which it began.
-    pub row: usize,
-    /// The row after which it can cost no further record; `None` if there is none.
-    pub ended_in: Option<usize>,
-    /// Its brokers; empty if they are not known.
-    pub nodes: Vec<i32>,
-    /// How many replicas may lack what it destroyed; `usize::MAX` for all.
-    pub replicas: usize,
+pub(crate) struct DataLoss {
+    /// Those that lost data at that time, or had not recovered from an earlier loss.
+    pub(crate) lost: BTreeSet<i32>,
+    /// Those, and the ones that another fault may have kept out of sync.
+    pub(crate) lost_or_behind: BTreeSet<i32>,
 }
 
-impl Model {
-    /// All faults that destroyed stored data, in a cluster with this `min.insync.replicas`.
-    #[must_use]
-    pub fn data_losses(&self, min_in_sync: usize) -> Vec<DataLoss> {
-        let own = self.faults.taking_data().map(|fault| DataLoss {
-            row: fault.row,
-            ended_in: fault.healed_in.filter(|_| !fault.nature.leaves_damage),
-            nodes: fault.nodes.clone(),
-            replicas: self.replicas_hit(fault, min_in_sync),
-        });
-        let (mut all, mut healed_in) = (Vec::from_iter(own), None);
-        for one in self.faults.foreign.iter().rev() {
-            if one.effect == Effect::Heals {
-                healed_in = Some(one.row);
-            } else if one.effect == Effect::TakesData {
-                let ended_in = healed_in.filter(|_| !one.leaves_damage);
-                all.push(DataLoss {
-                    row: one.row,
-                    ended_in,
-                    nodes: Vec::new(),
-                    replicas: one.nodes,
-                });
-            }
-        }
-        all
+impl Faults {
+    /// The faults that destroyed stored data, by their rows. `stays_out_of_sync` says whether a broker left the in-sync replicas after
+    /// one time, and had not returned by another.
+    pub(crate) fn data_losses(
+        &self,
+        stays_out_of_sync: impl Fn(i32, i64, i64) -> bool,
+    ) -> BTreeMap<usize, DataLoss> {
+        self.taking_data().map(|one| (one.row, self.data_loss(one, &stays_out_of_sync))).collect()
     }
 
-    /// How many replicas may lack what this fault destroyed.
-    fn replicas_hit(&self, one: &Fault, min_in_sync: usize) -> usize {
-        let faults = &self.faults;
-        let (end, mut hit) = (one.healed, BTreeSet::<i32>::new());
+    fn data_loss(
+        &self,
+        one: &Fault,
+        stays_out_of_sync: impl Fn(i32, i64, i64) -> bool,
+    ) -> DataLoss {
+        let (end, mut lost) = (one.healed, BTreeSet::<i32>::new());
         // Faults that began while this one lasted hit their brokers at the same time.
         let is_meanwhile =
             |other: &&Fault| other.start >= one.start && (end.is_none() || other.start <= end);
-        hit.extend(faults.taking_data().filter(is_meanwhile).flat_map(|other| &other.nodes));
+        lost.extend(self.taking_data().filter(is_meanwhile).flat_map(|other| &other.nodes));
         // A replica that has lost data earlier lacks it until it is in sync again.
         let mut last_loss = BTreeMap::<i32, i64>::new();
-        for other in faults.taking_data() {
+        for other in self.taking_data() {
             let began = other.start.filter(|_| other.start < one.start);
             last_loss.extend(other.nodes.iter().filter_map(|node| Some((*node, began?))));
         }
-        let still_lacks_data = |(node, began): (i32, i64)| {
-            self.logs.stays_out_of_sync(node, began, one.start?).then_some(node)
-        };
-        hit.extend(last_loss.into_iter().filter_map(still_lacks_data));
+        let still_lacks_data =
+            |(node, began): (i32, i64)| stays_out_of_sync(node, began, one.start?).then_some(node);
+        lost.extend(last_loss.into_iter().filter_map(still_lacks_data));
         // Replicas with another fault at that time may have been out of sync. A wrong clock does not make a follower lag.
         let is_on = |other: &&Fault| {
             other.start <= one.start
@@ -73,16 +49,12 @@ impl Model {
                 && other.nature.impact.is_some()
                 && other.healed.is_none_or(|end| Some(end) >= one.start)
         };
-        if hit.len() >= min_in_sync.max(2) {
-            hit.extend(faults.all.iter().filter(is_on).flat_map(|other| &other.nodes));
-        }
-        hit.len()
+        let behind = self.all.iter().filter(is_on).flat_map(|other| &other.nodes);
+        DataLoss { lost_or_behind: lost.iter().chain(behind).copied().collect(), lost }
     }
-}
 
-impl Faults {
     fn taking_data(&self) -> impl Iterator<Item = &Fault> {
-        self.all.iter().filter(|fault| fault.nature.effect == Effect::TakesData)
+        self.all.iter().filter(|fault| fault.takes_data())
     }
 
     /// Whether a fault that began between two times destroyed data that a broker had written. Killing a process does not.
@@ -93,28 +65,18 @@ impl Faults {
         })
     }
 
-    /// The row of the fault by which this many replicas can have forgotten a new log start offset, which was set at this time and
-    /// before these rows.
-    #[must_use]
-    pub fn start_offset_forgotten(
-        &self,
-        set_at: Option<i64>,
-        rows: Range<usize>,
-        replicas: usize,
-    ) -> Option<usize> {
-        let is_soon = |row: usize, time: Option<i64>| {
-            let after = time.zip(set_at).map(|(time, set_at)| time.saturating_sub(set_at));
-            rows.contains(&row) && after.is_none_or(|after| after <= CHECKPOINT_NS)
-        };
+    /// The row of the fault by which so many brokers had been taken down, counting the faults that began in these rows and by this time.
+    pub(crate) fn took_down(&self, brokers: usize, rows: Range<usize>, by: i64) -> Option<usize> {
+        let is_soon = |row: usize, time: Option<i64>| rows.contains(&row) && time <= Some(by);
         let own = self.all.iter().filter(|fault| is_soon(fault.row, fault.start));
         let own = Vec::from_iter(own.filter(|fault| self.may_take_down(fault.nature.effect)));
         let nodes = BTreeSet::from_iter(own.iter().flat_map(|fault| &fault.nodes));
-        // A paused replica may never hear of the new offset, but the leader that set it forgets it only with its process.
+        // A paused broker may miss a change, but the one that made it forgets it only with its process.
         let last = own.iter().rfind(|fault| !fault.only_pauses());
-        let last = last.filter(|_| nodes.len().max(1) >= replicas).map(|fault| fault.row);
+        let last = last.filter(|_| nodes.len().max(1) >= brokers).map(|fault| fault.row);
         last.or_else(|| {
             let mut foreign = self.foreign.iter().filter(|fault| is_soon(fault.row, fault.time));
-            Some(foreign.find(|one| one.nodes >= replicas && self.may_take_down(one.effect))?.row)
+            Some(foreign.find(|one| one.nodes >= brokers && self.may_take_down(one.effect))?.row)
         })
     }
 }

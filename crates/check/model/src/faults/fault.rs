@@ -1,5 +1,6 @@
 //! One fault, and what it can do.
 
+use crate::Period;
 use crate::leaders::Impact;
 use perjury_history::note::{FaultNote, FaultPhase};
 use perjury_history::{FaultCost, FaultDomain, FaultType, ProcessEffect};
@@ -57,7 +58,7 @@ pub struct ElectionTime {
     /// How long it took, in milliseconds.
     pub ms: u64,
     /// From when to when, if that is known.
-    pub period: Option<crate::Period>,
+    pub period: Option<Period>,
 }
 
 /// One fault, from its injection to its healing.
@@ -85,6 +86,8 @@ pub struct Fault {
     pub healed_in: Option<usize>,
     /// The row in which its healing began.
     pub released_in: Option<usize>,
+    /// When that was.
+    pub released: Option<i64>,
     /// Whether an independent observation proves that it took effect.
     pub witnessed: bool,
     /// Why that is believed, or not.
@@ -129,6 +132,7 @@ impl Fault {
             healed: None,
             healed_in: None,
             released_in: None,
+            released: None,
             witnessed: false,
             why: None,
             hit_leader: false,
@@ -165,10 +169,34 @@ impl Fault {
             self.why = why.or(self.why.take());
         }
         match note.phase {
-            FaultPhase::Heal => self.released_in = Some(row),
+            FaultPhase::Heal => (self.released, self.released_in) = (time, Some(row)),
             FaultPhase::Healed => (self.healed, self.healed_in) = (time, Some(row)),
             _ => {}
         }
+    }
+
+    /// When it lasted. One without a start has always been, and one that was never healed lasts for ever.
+    pub(crate) fn period(&self) -> Period {
+        Period { from: self.start.unwrap_or(i64::MIN), to: self.healed.unwrap_or(i64::MAX) }
+    }
+
+    /// Whether it can have hit this broker.
+    pub(crate) fn hits(&self, node: i32) -> bool {
+        self.nodes.is_empty() || self.nodes.contains(&node) || self.is_aimed_at_all()
+    }
+
+    /// Whether it had killed this broker by this time, and not yet started it again.
+    pub(crate) fn keeps_dead(&self, node: i32, time: i64) -> bool {
+        self.witnessed
+            && self.nodes.contains(&node)
+            && self.start.is_some_and(|start| start <= time)
+            && self.released.or(self.healed).is_none_or(|started| time <= started)
+            && self.kills()
+    }
+
+    /// Whether its brokers may lose data that they had written.
+    pub(crate) fn takes_data(&self) -> bool {
+        self.nature.effect == Effect::TakesData
     }
 
     /// What it can cost, if it is one of Perjury's kinds.

@@ -3,11 +3,11 @@
 mod data_loss;
 mod fault;
 
-pub use data_loss::DataLoss;
+pub(crate) use data_loss::DataLoss;
 pub use fault::{Effect, ElectionTime, Fault, ForeignFault, Nature, ShareFetchEffect};
 
 use crate::Period;
-use crate::leaders::{BrokerFault, ELECTION_DELAY_NS};
+use crate::leaders::ELECTION_DELAY_NS;
 use crate::points::{Among, Points, figure};
 use perjury_history::note::{Election, FaultNote};
 use std::collections::BTreeMap;
@@ -49,11 +49,6 @@ pub struct Nearby<'f> {
     pub fault: &'f Fault,
     /// In nanoseconds.
     pub after: i64,
-}
-
-/// A fault that was never healed lasts for ever.
-fn period_of(fault: &Fault) -> Period {
-    Period { from: fault.start.unwrap_or(i64::MIN), to: fault.healed.unwrap_or(i64::MAX) }
 }
 
 impl Faults {
@@ -108,7 +103,7 @@ impl Faults {
             fault.is_harmless = misses_replicas || fault.hits_only_descriptions();
         }
         let point = |(at, fault): (usize, &Fault)| {
-            let Period { from, to } = period_of(fault);
+            let Period { from, to } = fault.period();
             ([from, to, figure(at)], at)
         };
         self.by_time = self.all.iter().enumerate().map(point).collect();
@@ -118,18 +113,8 @@ impl Faults {
         self.delaying = (0..self.all.len()).filter(delays).collect();
     }
 
-    /// The faults that reach brokers, for the model of leaders.
-    pub(crate) fn of_brokers(&self) -> Vec<BrokerFault> {
-        let of_brokers = |fault: &Fault| {
-            Some(BrokerFault {
-                row: fault.row,
-                period: period_of(fault),
-                is_healed: fault.healed.is_some(),
-                nodes: if fault.is_aimed_at_all() { Vec::new() } else { fault.nodes.clone() },
-                impact: fault.nature.impact?,
-            })
-        };
-        self.all.iter().filter_map(of_brokers).collect()
+    pub(crate) fn foreign(&self) -> &[ForeignFault] {
+        &self.foreign
     }
 
     pub(crate) fn foreign_period(&self) -> Option<Period> {
@@ -168,7 +153,7 @@ impl Faults {
     /// When the last of the faults that had begun by this time was healed, if there were any and all were. Harmless faults do not count.
     #[must_use]
     pub fn all_healed(&self, begun_by: i64) -> Option<i64> {
-        let counts = |fault: &&Fault| !fault.is_harmless && period_of(fault).from <= begun_by;
+        let counts = |fault: &&Fault| !fault.is_harmless && fault.period().from <= begun_by;
         let mut faults = self.all.iter().filter(counts);
         faults.try_fold(None, |last, fault| Some(last.max(Some(fault.healed?))))?
     }
@@ -176,7 +161,7 @@ impl Faults {
     /// The faults that put the cluster to a test while clients worked in this period: they took effect, and were not harmless.
     pub fn tests(&self, clients: Period) -> impl Iterator<Item = &Fault> + Clone {
         let is_test = move |fault: &&Fault| {
-            fault.witnessed && !fault.is_harmless && period_of(fault).overlaps(clients)
+            fault.witnessed && !fault.is_harmless && fault.period().overlaps(clients)
         };
         self.all.iter().filter(is_test)
     }
@@ -187,24 +172,10 @@ impl Faults {
         self.all.iter().any(|fault| fault.healed_in.is_none())
     }
 
-    /// Whether some fault damaged files, which its healing does not undo.
+    /// Whether a fault that damaged files, which its healing does not undo, had begun by this row.
     #[must_use]
-    pub fn has_left_damage(&self) -> bool {
-        self.all.iter().any(|fault| fault.nature.leaves_damage)
-    }
-
-    /// Whether such a fault had begun by this time.
-    #[must_use]
-    pub fn has_left_damage_by(&self, time: i64) -> bool {
-        self.last_during(i64::MIN, time, |fault| fault.nature.leaves_damage).is_some()
-    }
-
-    /// The first row in which a fault moved a clock.
-    #[must_use]
-    pub fn first_clock_change(&self) -> Option<usize> {
-        let own = self.all.iter().find(|fault| fault.nature.effect == Effect::MovesClocks);
-        let foreign = self.foreign.iter().find(|fault| fault.effect == Effect::MovesClocks);
-        own.map(|fault| fault.row).into_iter().chain(foreign.map(|fault| fault.row)).min()
+    pub fn has_left_damage(&self, by: usize) -> bool {
+        self.all.iter().any(|one| one.nature.leaves_damage && !one.is_harmless && one.row <= by)
     }
 
     /// The faults that kept requests of this API from the brokers, and delivered them when they were healed.
@@ -217,21 +188,25 @@ impl Faults {
         self.all.iter().filter_map(|fault| Some((fault, fault.effect_on_share_fetches()?)))
     }
 
-    /// The faults that began between two times and were seen to take effect.
+    /// The faults that began between two times and were seen to take effect. Harmless ones do not count.
     pub fn injected_between(&self, from: i64, to: i64) -> impl DoubleEndedIterator<Item = &Fault> {
         let is_between = move |start: i64| (from..=to).contains(&start);
-        self.all.iter().filter(move |fault| fault.witnessed && fault.start.is_some_and(is_between))
+        self.all.iter().filter(move |fault| {
+            fault.witnessed && !fault.is_harmless && fault.start.is_some_and(is_between)
+        })
     }
 
-    /// The last such fault that was in progress at some time between these two.
+    /// The last such fault that was in progress at some time between these two. Harmless ones do not count.
     pub fn last_during(
         &self,
         from: i64,
         to: i64,
         is_it: impl Fn(&Fault) -> bool,
     ) -> Option<&Fault> {
-        let is_it = |at: &usize| self.all[*at].start.is_some() && is_it(&self.all[*at]);
-        self.overlapping(from, to).greatest_that(PLACE, is_it).map(|at| &self.all[*at])
+        let counts = |one: &Fault| one.start.is_some() && !one.is_harmless && is_it(one);
+        self.overlapping(from, to)
+            .greatest_that(PLACE, |at| counts(&self.all[*at]))
+            .map(|at| &self.all[*at])
     }
 
     /// Whether a fault reached a broker's process, disk or links to other brokers at any moment from one time to another.

@@ -7,7 +7,7 @@ mod rollback;
 pub use fate::{Fate, Promised, Whereabouts};
 pub use rollback::Rollback;
 
-use crate::leaders::Leadership;
+use crate::leaders::{InSync, Leadership, ObservedPartition};
 use perjury_history::note::{ClusterNote, Observation};
 use perjury_history::{ReplicaNote, ReplicaStep};
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,17 +38,6 @@ impl LeaderEpoch {
     pub fn began_without(&self, offset: i64) -> bool {
         self.start.is_some_and(|start| start <= offset)
     }
-}
-
-/// The in-sync replicas of a partition from some time on.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct InSync {
-    /// Since when.
-    pub time: i64,
-    /// The row that says it.
-    pub row: usize,
-    /// The brokers.
-    pub nodes: Vec<i32>,
 }
 
 /// Something that happened to one replica.
@@ -254,6 +243,37 @@ impl PartitionLog {
         self.in_sync.iter().rev().filter(with)
     }
 
+    /// The brokers that were seen to hold a replica.
+    fn holders(&self) -> impl Iterator<Item = i32> {
+        let in_sync = self.in_sync.iter().flat_map(|one| one.nodes.iter().copied());
+        let leaders = self.epochs.iter().map(|leader| leader.node);
+        in_sync.chain(leaders).chain(self.events.iter().map(|event| event.node))
+    }
+
+    fn observed(&self) -> ObservedPartition {
+        // A leader began no later than the leader of any higher epoch was seen.
+        let leader = |(&LeaderEpoch { node, epoch, row, start, .. }, &time): (&_, &_)| Leadership {
+            node,
+            epoch,
+            time,
+            row,
+            start,
+        };
+        let mut follows = BTreeMap::<i32, Vec<_>>::new();
+        for one in &self.events {
+            if let ReplicaStep::Follows { epoch, .. } = one.step {
+                follows.entry(one.node).or_default().push((one.time, epoch));
+            }
+        }
+        ObservedPartition {
+            leaders: self.epochs.iter().zip(&self.earliest).map(leader).collect(),
+            in_sync: self.in_sync.clone(),
+            follows,
+            replicas: (!self.in_sync.is_empty()).then(|| self.holders().collect()),
+            ..ObservedPartition::default()
+        }
+    }
+
     fn add_leader(&mut self, new: LeaderEpoch) {
         let is_new = new.epoch > self.newest && !self.has_unnumbered;
         self.newest = self.newest.max(new.epoch);
@@ -336,13 +356,9 @@ impl Logs {
         }
     }
 
-    /// The leaders of each partition, for the model of leaders.
-    pub(crate) fn leaderships(&self) -> impl Iterator<Item = (&String, Vec<Leadership>)> {
-        let leadership =
-            |&LeaderEpoch { node, epoch, time, row, .. }: &_| Leadership { node, epoch, time, row };
-        self.partitions
-            .iter()
-            .map(move |(key, log)| (key, log.epochs.iter().map(leadership).collect()))
+    /// What is known of the leaders and replicas of each partition.
+    pub(crate) fn observed(&self) -> impl Iterator<Item = (&String, ObservedPartition)> {
+        self.partitions.iter().map(|(key, log)| (key, log.observed()))
     }
 
     /// The log of a topic-partition, if anything is known of it.
@@ -402,15 +418,9 @@ impl Logs {
 
     /// The brokers that were seen to hold a replica; `None` if no in-sync replicas are recorded, since then followers are unknown.
     pub(crate) fn brokers_with_replicas(&self) -> Option<BTreeSet<i32>> {
-        let logs = self.partitions.values();
-        let in_sync = logs.clone().flat_map(|log| &log.in_sync).flat_map(|one| &one.nodes);
-        let mut brokers =
-            Some(BTreeSet::from_iter(in_sync.copied())).filter(|all| !all.is_empty())?;
-        for log in logs {
-            brokers.extend(log.epochs.iter().map(|leader| leader.node));
-            brokers.extend(log.events.iter().map(|event| event.node));
-        }
-        Some(brokers)
+        let logs = || self.partitions.values();
+        let has_followers = logs().any(|log| !log.in_sync.is_empty());
+        has_followers.then(|| logs().flat_map(PartitionLog::holders).collect())
     }
 
     /// Whether any broker logged from which offset it began to lead.

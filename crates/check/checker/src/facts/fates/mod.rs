@@ -17,7 +17,6 @@
 mod reads;
 
 use super::Context;
-use super::elections::Reach;
 use super::executions::Opinion;
 use super::index::{KeyIndex, Sign, Slot, is_partly_answered};
 use super::losses::{self};
@@ -25,8 +24,9 @@ use super::passed_over::Class;
 use super::premises::{OF_COPIES, OF_LOSS};
 use super::retention::{Beginning, Retention};
 use super::risks::Rows;
+use super::scope::{Reach, Scope};
 use super::sightings::Sightings;
-use super::terms::{Since, Terms};
+use super::terms::Terms;
 use crate::ledger::{FateOffsets, Fates, OffsetRanges, PartitionLedger, Spans};
 use crate::observations::{FinalRead, writes_count};
 use crate::options::Contract;
@@ -369,15 +369,8 @@ impl Log<'_> {
             Some(Proof::Start(start)) => Reach::of_start(ctx, self.key, start),
             Some(Proof::Topic | Proof::Shortened(_)) | None => Reach::Log,
         };
-        let is_uncut = ctx.is_uncut(self.id, offset, rows, reach);
-        Damaged {
-            writer,
-            was_read,
-            slot,
-            offset,
-            terms: ctx.terms(Some(self.id), &[writer], rows, Since::Operations).uncut(is_uncut),
-            proof,
-        }
+        let scope = Scope { offset, reach, ..Scope::whole(Some(self.id), rows) };
+        Damaged { writer, was_read, slot, offset, terms: ctx.terms(&[writer], scope), proof }
     }
 
     #[inline]

@@ -11,7 +11,7 @@
 use super::key::{KeyIndex, Slot};
 use crate::facts::promises::Promises;
 use crate::observations::{
-    FaultTimeline, Op, Recording, is_client, reads_count, told_end, writes_count,
+    FaultTimeline, Op, Recording, Request, is_client, reads_count, told_end, writes_count,
 };
 use perjury_history::{KeyId, Kind, MopRef, RecordsRef};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -118,12 +118,13 @@ fn is_beyond(
     let key = history.key(key).to_string();
     let read = around.final_read.as_ref().filter(|read| read.completed && named < read.begin);
     let reached = read.and_then(|read| read.reached.get(&key));
+    let request = |row: usize| Request::between(history.pair(row).unwrap_or(row), row);
     let is_told = |row: usize| {
         let end = told_end(history, row, &key);
         history.kind(row) == Kind::Ok
             && history.pair(row).is_some_and(|asked| named < asked)
             && end.is_some_and(|end| end <= offset)
-            && around.failover(history, &key, named, row).is_none()
+            && around.former_leader(history, &key, named, request(row)).is_none()
     };
     let mut answers = history.rows_of_ops(|op| op == Op::ListOffsets);
     reached.is_some_and(|reached| *reached <= offset) || answers.any(is_told)

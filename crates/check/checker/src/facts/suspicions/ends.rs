@@ -40,7 +40,7 @@ pub(crate) fn short_log(
         let is_older = ends.figures[LEADER_EPOCH].is_some_and(|epoch| Some(epoch) < newest);
         is_older
             .then_some(Event::Failover(Failover::Election { row: ends.row, leader: None }))
-            .or_else(|| ctx.deposed(&ends.key, row, ends.row))
+            .or_else(|| ctx.deposed(&ends.key, row, ends.request()))
     };
     answered(Leader::Current).or_else(|| Some(answered(Leader::Any)?.after(deposed()?)))
 }

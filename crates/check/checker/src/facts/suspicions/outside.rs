@@ -4,13 +4,19 @@ use crate::facts::Context;
 use crate::facts::events::Event;
 use crate::facts::excuse::Excuse;
 use crate::observations::{Init, Op, period, writes_count};
+use perjury_model::exposure::Span;
 use perjury_spec::moves::{DELETION_UNDONE, FOLLOWER_BEHIND, LOCK_EXPIRY, TRANSACTIONAL_ID_EXPIRY};
 
-/// Why a deletion that ended in one row may be undone in another: all replicas went down right after it.
-pub(crate) fn undone(ctx: &Context<'_>, deletion: usize, until: usize) -> Option<Excuse> {
+/// Why a deletion that ended in one row may be undone in another: a broker led that had restarted right after it.
+pub(crate) fn undone(
+    ctx: &Context<'_>,
+    key: &str,
+    deletion: usize,
+    until: usize,
+) -> Option<Excuse> {
     let replicas = ctx.promises.config.replication_factor.unwrap_or(1) as usize;
-    let deleted = ctx.history.time(deletion);
-    let row = ctx.model.faults.start_offset_forgotten(deleted, deletion..until, replicas)?;
+    let span = Span { first: deletion, last: until, period: period(ctx.history, deletion, until) };
+    let row = ctx.model.exposures.lost_log_start(key, span, (&ctx.model.faults, replicas))?;
     Some(Excuse::by(&[&DELETION_UNDONE], Event::Fault(row)))
 }
 
@@ -23,7 +29,7 @@ pub(crate) fn deleted_read(
 ) -> Option<Excuse> {
     let behind = || ctx.model.replica_failure(key, period(ctx.history, deletion, row));
     let behind = ctx.promises.reads_from_followers().then(behind).flatten();
-    undone(ctx, deletion, row)
+    undone(ctx, key, deletion, row)
         .or_else(|| Some(Excuse::by(&[&FOLLOWER_BEHIND], Event::Failover(behind?))))
 }
 

@@ -2,8 +2,6 @@
 
 use crate::facts::Context;
 use crate::facts::expiry::may_expire;
-use crate::facts::risks::Rows;
-use crate::facts::terms::Since;
 use crate::observations::Op;
 use perjury_history::IsolationLevel::ReadUncommitted;
 use perjury_history::{Claim, KeyId};
@@ -41,16 +39,11 @@ pub(super) fn widen(
     if is_unaware || ctx.promises.commits_positions || !ctx.observed().removals.is_empty() {
         partition.lacks.insert(Claim::AllCommits);
     }
-    let weakest = ctx.promises.under(ctx.terms(
-        Some(id),
-        &[],
-        Rows::since(ctx.first_use(id)),
-        Since::FirstUse,
-    ));
+    let weakest = ctx.promises.under(ctx.terms(&[], ctx.until(Some(id), usize::MAX)));
     let retention = weakest.retention_of(|| (name.to_owned(), (0, usize::MAX)));
     let may_lose = !history.claims.has(Claim::AllFaults) || ctx.around.is_deleted(history.key(id));
-    let cut =
-        (weakest.unclean() || weakest.storage_at_risk()).then(|| super::first_cut(ctx, &weakest));
+    let cut = (weakest.unclean() || weakest.storage_at_risk())
+        .then(|| super::first_cut(ctx, id, &weakest));
     let calm =
         ctx.around.final_read.as_ref().filter(|_| ctx.around.is_final_read_calm(history, name));
     partition.topic = Topic {
@@ -62,7 +55,7 @@ pub(super) fn widen(
         offsets_expire: may_expire(ctx),
         ends_by: None,
     };
-    let has_ages = retention.has_age_limit() && ctx.beginnings().go_by_the_clock(ctx);
+    let has_ages = retention.has_age_limit() && ctx.beginnings().go_by_the_clock(ctx, id);
     partition.operations.iter_mut().for_each(|operation| loosen(ctx, operation, has_ages));
     true
 }

@@ -105,10 +105,10 @@ fn topic(ctx: &Context<'_>, id: KeyId, name: &str) -> Topic {
 }
 
 /// The row before which a log that may be cut under these promises was whole.
-fn first_cut(ctx: &Context<'_>, promises: &Promises) -> usize {
+fn first_cut(ctx: &Context<'_>, id: KeyId, promises: &Promises) -> usize {
     let is_by_fault =
         promises.config.unclean_leader_election != Some(true) && !ctx.clocks.are_several;
-    promises.risks.first.filter(|_| is_by_fault).unwrap_or(0)
+    is_by_fault.then(|| ctx.first_harm(id)).flatten().unwrap_or(0)
 }
 
 /// Says from when a log may be cut, and from when one replica serves it. What comes after its last operation explains nothing.
@@ -117,7 +117,7 @@ fn note_faults(ctx: &Context<'_>, (id, name): (KeyId, &str), partition: &mut Par
         (ctx.around, partition.operations.iter().map(|one| one.completed.unwrap_or(one.invoked)));
     let last = ends.chain(around.final_read.as_ref().map(|read| read.end)).max().unwrap_or(0);
     partition.topic.lossy_from =
-        ctx.may_be_cut(Some(id), last).then(|| first_cut(ctx, ctx.promises));
+        ctx.may_be_cut(Some(id), last).then(|| first_cut(ctx, id, ctx.promises));
     // Leaders stay while there is no fault, and during the final read. A follower deletes on its own.
     let is_steady = around.is_steady(ctx.history, name, ctx.first_use(id).min(last), last);
     let from = is_steady.then_some(0).or(around.final_read.as_ref().map(|read| read.begin));
@@ -268,21 +268,23 @@ impl Traces<'_> {
         let ctx = self.ctx;
         for ends in &ctx.observed().ends {
             let rows = (ends.invoked, ends.row);
-            let may_be_former =
-                ctx.around.shows_failover(ctx.history, &ends.key, ends.invoked, ends.row);
-            let leader = if may_be_former { Leader::Any } else { Leader::Current };
+            let leader = |figure: usize| {
+                let request = ends.request_of(figure);
+                let may_be_former = ctx.around.shows_former_leader(ctx.history, &ends.key, request);
+                if may_be_former { Leader::Any } else { Leader::Current }
+            };
             let own = match ctx.promises.isolation(ctx.history, ends.row) {
-                Some(level) => (level, leader),
+                Some(level) => (level, leader(0)),
                 None if self.reading == Reading::Strict || !ctx.promises.has_transactions => {
-                    (ReadCommitted, leader)
+                    (ReadCommitted, leader(0))
                 }
                 // An end of either level says only that the log is at least so long.
                 None => (ReadUncommitted, Leader::Any),
             };
             let figures = [
                 (0, own),
-                (HIGH_WATERMARK, (ReadUncommitted, leader)),
-                (LAST_STABLE, (ReadCommitted, leader)),
+                (HIGH_WATERMARK, (ReadUncommitted, leader(HIGH_WATERMARK))),
+                (LAST_STABLE, (ReadCommitted, leader(LAST_STABLE))),
             ];
             let told = figures.into_iter().filter_map(|(figure, (level, leader))| {
                 Some(Request::End(level, leader, ends.figures[figure]?))

@@ -244,8 +244,8 @@ fn weakness(p: &Promises) -> Option<Ruling> {
     }
 }
 
-const UNCUT: &str = "Weak settings lose a record only when a new leader lacks the end of the log. This partition had no election then, or later \
-                     records stayed at their offsets (Kafka design, replication).";
+const UNCUT: &str = "Weak settings lose a record only when a new leader lacks the end of the log. No election of this partition put the record \
+                     at risk, or later records stayed at their offsets (Kafka design, replication).";
 
 fn durability(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {

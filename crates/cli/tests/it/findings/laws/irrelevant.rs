@@ -1,11 +1,14 @@
-//! A fault or an election that cannot have done the damage changes no verdict, count or cause.
+//! A fault or an election that cannot have done the damage changes no verdict, count or cause, however weak the settings are.
 
+use super::plants::{self, Places};
+use super::unrelated::{self, Addition, Surroundings};
 use super::{Recording, SECOND, files, name_of, recordings, rng_for, setting, time};
 use perjury_checker::{Judgement, Report};
-use rand::RngExt;
+use perjury_history::FaultType;
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../histories");
@@ -13,33 +16,46 @@ const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../histories");
 /// These anomalies have a case for each fault around which a time was too long, so every fault bears on their counts.
 const ABOUT_FAULTS: [&str; 2] = ["availability-gap", "slow-election"];
 
-/// No history has a broker with this id.
-const OTHER_BROKER: i32 = 99;
-
-#[derive(Debug, Clone, Copy)]
-enum Irrelevant {
-    FaultLongBefore,
-    FaultAfterwards,
-    ElectionAfterwards,
-    ElectionOfAnotherTopic,
-    FaultOfAnotherBroker,
-    /// A lost response to a request that neither writes nor reads.
-    LostDescription,
+/// The settings that let a fault or an election excuse damage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Weak {
+    LeaderAcks,
+    OneInSync,
+    UncleanElections,
 }
 
-fn fault(f: &str, node: i32, from: i64, to: i64) -> Vec<Value> {
-    let row = |phase: &str, time: i64| {
-        let value = json!({"fault": 9_000, "nodes": [node], "phase": phase, "witnessed": true});
-        json!({"time": time, "process": "nemesis", "type": "info", "f": f, "value": value})
-    };
-    vec![row("inject", from), row("injected", from), row("heal", to), row("healed", to)]
-}
+const WEAKENINGS: [&[Weak]; 4] = [
+    &[Weak::LeaderAcks],
+    &[Weak::OneInSync],
+    &[Weak::UncleanElections],
+    &[Weak::LeaderAcks, Weak::OneInSync, Weak::UncleanElections],
+];
 
-fn leader(topic: &Value, partition: &Value, from: Option<i32>, epoch: i64, time: i64) -> Value {
-    let to = from.map_or(1, |_| OTHER_BROKER);
-    let value =
-        json!({"topic": topic, "partition": partition, "from": from, "to": to, "epoch": epoch});
-    json!({"time": time, "process": "cluster", "type": "info", "f": "leader", "value": value})
+impl Recording {
+    /// Changes a setting in its header, and wherever the cluster describes it.
+    fn weaken(&mut self, weak: Weak) {
+        let (field, name, value) = match weak {
+            Weak::LeaderAcks if self.0[0]["config"]["transactional"] == true => return,
+            Weak::LeaderAcks => ("acks", "acks", json!("1")),
+            Weak::OneInSync => ("min_insync_replicas", "min.insync.replicas", json!(1)),
+            Weak::UncleanElections => {
+                ("unclean_leader_election", "unclean.leader.election.enable", json!(true))
+            }
+        };
+        for row in self.0.iter_mut().filter(|row| row["f"] == "settings") {
+            if let Some(described) = row["value"]["values"].get_mut(name) {
+                described["value"] = value.to_string().into();
+            }
+        }
+        self.0[0]["config"][field] = value;
+    }
+
+    /// Plants a violation of some kind for which it has a place.
+    fn damage(&mut self, rng: &mut StdRng) {
+        let (places, mut kinds) = (Places::of(self), plants::ALL);
+        kinds.shuffle(rng);
+        kinds.iter().find_map(|(_, plant)| plant(self, &places, rng));
+    }
 }
 
 /// Moves all times of a row, since a history has no room before its beginning.
@@ -75,59 +91,6 @@ fn delay(value: &mut Value, by: i64) {
     }
 }
 
-/// The rows to add, unless the history does not show that they would be irrelevant.
-fn events(run: &Recording, kind: Irrelevant, rng: &mut StdRng) -> Option<Vec<Value>> {
-    let (header, rows) = run.0.split_first()?;
-    let (first, last) = (rows.iter().map(time).min()?, rows.iter().map(time).max()?);
-    let (at, later) = (rng.random_range(first..=last), last + rng.random_range(1..5 * SECOND));
-    let until = (at + SECOND).min(last);
-    let of_brokers = *["throttle", "kill", "pause", "partition", "restart"].choose(rng)?;
-    let last_leader = rows.iter().rfind(|row| row["f"] == "leader").map(|row| &row["value"]);
-    // Only a recorder that watches the leaders shows that a partition kept its own.
-    let is_watched = last_leader.is_some() && header["versions"]["perjury"].is_string();
-    let is_plain = |row: &Value| {
-        row["group"].is_null() && ["txn", "subscribe", "share-fetch"].iter().all(|f| row["f"] != *f)
-    };
-    let has_coordinators = rows
-        .iter()
-        .any(|row| row["f"] == "leader" && row["value"]["topic"] == "__consumer_offsets");
-    Some(match kind {
-        Irrelevant::FaultLongBefore => {
-            fault(of_brokers, 1, first - 30 * SECOND, first - 29 * SECOND)
-        }
-        Irrelevant::FaultAfterwards => fault(of_brokers, 1, later, later + SECOND),
-        Irrelevant::ElectionAfterwards => {
-            let (old, time) = (last_leader?, later + 10 * SECOND);
-            vec![leader(
-                &old["topic"],
-                &old["partition"],
-                Some(1),
-                old["epoch"].as_i64()? + 1,
-                time,
-            )]
-        }
-        // A coordinator may be on any broker.
-        Irrelevant::ElectionOfAnotherTopic if is_watched || rows.iter().all(is_plain) => {
-            let (topic, partition) = (json!("elsewhere"), json!(0));
-            vec![
-                leader(&topic, &partition, None, 0, first),
-                leader(&topic, &partition, Some(1), 1, at),
-            ]
-        }
-        Irrelevant::FaultOfAnotherBroker
-            if is_watched && (has_coordinators || rows.iter().all(is_plain)) =>
-        {
-            fault(["kill", "pause"].choose(rng)?, OTHER_BROKER, at, until)
-        }
-        Irrelevant::ElectionOfAnotherTopic | Irrelevant::FaultOfAnotherBroker => return None,
-        Irrelevant::LostDescription => {
-            let mut rows = fault("drop-response", 1, at, until);
-            rows[0]["api"] = "DescribeConfigs".into();
-            rows
-        }
-    })
-}
-
 /// The verdict, the violations with their counts, and the findings with their causes.
 fn judged(report: &Report) -> Vec<String> {
     let counts = |name: &str| !ABOUT_FAULTS.contains(&name);
@@ -143,46 +106,72 @@ fn judged(report: &Report) -> Vec<String> {
         .collect()
 }
 
-/// Returns how many additions were tried, and what they changed.
-fn try_all(histories: impl Iterator<Item = (String, Recording)>) -> (usize, Vec<String>) {
-    use Irrelevant::*;
-    let (mut tried, mut changed) = (0, Vec::new());
-    for (name, mut run) in histories {
-        run.0[1..].iter_mut().for_each(|row| delay(row, 60 * SECOND));
-        let (before, mut rng) = (run.checked(), rng_for(&name));
-        let kinds = [
-            FaultLongBefore,
-            FaultAfterwards,
-            ElectionAfterwards,
-            ElectionOfAnotherTopic,
-            FaultOfAnotherBroker,
-            LostDescription,
-        ];
-        for kind in kinds.repeat(setting("PERJURY_DAMAGE_ROUNDS").try_into().unwrap()) {
-            let Some(rows) = events(&run, kind, &mut rng).filter(|_| before.model == "kafka")
-            else {
-                continue;
-            };
-            let (mut with_event, first) = (run.clone(), rows[0].clone());
-            with_event.insert(rows);
-            let after = with_event.checked();
-            if judged(&before) != judged(&after) {
-                changed.push(format!(
-                    "{name}, {kind:?} {first}:\n  {:?}\n  {:?}",
-                    judged(&before),
-                    judged(&after)
-                ));
-            }
-            tried += 1;
-        }
-    }
-    (tried, changed)
+/// What was tried, and what that changed.
+#[derive(Default)]
+struct Trials {
+    count: usize,
+    /// The kinds of faults that were added to a violation under each weak setting.
+    beside_violations: BTreeSet<(Weak, &'static str)>,
+    changed: Vec<String>,
 }
 
+impl Trials {
+    /// Tries each kind of addition on a history, with as many kinds of faults as `draws` says.
+    fn try_on(
+        &mut self,
+        (name, run): (&str, &Recording),
+        weak: &[Weak],
+        draws: usize,
+        rng: &mut StdRng,
+    ) {
+        let mut run = run.clone();
+        run.0[1..].iter_mut().for_each(|row| delay(row, 60 * SECOND));
+        weak.iter().for_each(|one| run.weaken(*one));
+        let report = run.checked();
+        let is_violated = report.violations().next().is_some();
+        let around = Surroundings::of(&run, is_violated).filter(|_| report.model == "kafka");
+        let Some(around) = around else { return };
+        let before = judged(&report);
+        for addition in Addition::ALL {
+            for (kind, rows) in unrelated::draw(&around, addition, draws, rng) {
+                let (mut with_event, first) = (run.clone(), rows[0].clone());
+                with_event.insert(rows);
+                let after = judged(&with_event.checked());
+                if before != after {
+                    let file = with_event.save(&format!("{name}-{}", self.count));
+                    let what = format!("{}, {weak:?}, {addition:?} {first}", file.display());
+                    self.changed.push(format!("{what}:\n  {before:?}\n  {after:?}"));
+                }
+                self.count += 1;
+                let tried = weak.iter().filter(|_| is_violated).map(|weak| (*weak, kind));
+                self.beside_violations.extend(tried);
+            }
+        }
+    }
+
+    fn assert_unchanged(&self, count_min: usize) {
+        let Trials { count, changed, .. } = self;
+        assert!(changed.is_empty() && *count > count_min, "of {count}:\n{}", changed.join("\n"));
+    }
+}
+
+/// Half of the recordings are checked as they are, and the others with a planted violation and weaker settings.
 #[test]
 fn an_irrelevant_fault_or_election_changes_nothing_in_a_recording() {
-    let (tried, changed) = try_all(recordings());
-    assert!(changed.is_empty() && tried > 500, "of {tried}:\n{}", changed.join("\n"));
+    let mut trials = Trials::default();
+    for (at, (name, run)) in (setting("PERJURY_SEED")..).zip(recordings()) {
+        let mut rng = rng_for(&name);
+        for round in 0..setting("PERJURY_DAMAGE_ROUNDS") {
+            if (at + round).is_multiple_of(2) {
+                trials.try_on((&name, &run), &[], 1, &mut rng);
+            } else {
+                let mut damaged = run.clone();
+                damaged.damage(&mut rng);
+                trials.try_on((&name, &damaged), WEAKENINGS.choose(&mut rng).unwrap(), 1, &mut rng);
+            }
+        }
+    }
+    trials.assert_unchanged(500);
 }
 
 #[test]
@@ -198,6 +187,24 @@ fn an_irrelevant_fault_or_election_changes_nothing_in_the_corpus() {
             && rows[1..].is_sorted_by_key(time);
         (rows[0]["perjury"] == "history" && is_timed).then(|| (name_of(&path), Recording(rows)))
     });
-    let (tried, changed) = try_all(histories);
-    assert!(changed.is_empty() && tried > 1_500, "of {tried}:\n{}", changed.join("\n"));
+    let mut trials = Trials::default();
+    for (name, run) in histories {
+        let mut rng = rng_for(&name);
+        // Few histories show their replicas, and only in those can a fault miss them.
+        let draws = if run.0.iter().any(|row| row["f"] == "isr") { 12 } else { 1 };
+        for _ in 0..setting("PERJURY_DAMAGE_ROUNDS") {
+            for weak in [&[][..], WEAKENINGS.choose(&mut rng).unwrap()] {
+                trials.try_on((&name, &run), weak, draws, &mut rng);
+            }
+        }
+    }
+    trials.assert_unchanged(3_000);
+    for (weak, (kind, _)) in
+        WEAKENINGS[3].iter().flat_map(|weak| FaultType::described().map(|kind| (*weak, kind)))
+    {
+        assert!(
+            trials.beside_violations.contains(&(weak, kind)),
+            "{kind} met no violation under {weak:?}"
+        );
+    }
 }

@@ -3,6 +3,7 @@
 mod bugs;
 mod irrelevant;
 mod plants;
+mod unrelated;
 mod violations;
 
 use super::{RECORDINGS, Recording};

@@ -1,0 +1,172 @@
+//! Works out what each election and each fault put at risk in one partition.
+
+use super::risk::{Exposed, Exposure, Lacking, Risk, Span};
+use super::terms::{BrokerFaults, Handover, Term, Terms};
+use crate::Period;
+use crate::faults::{DataLoss, Effect, Fault};
+use crate::leaders::{ELECTION_DELAY_NS, Failover, Impact, ObservedPartition};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Kafka writes its log start offsets to disk this often (`log.flush.start.offset.checkpoint.interval.ms`).
+pub(super) const CHECKPOINT_NS: i64 = 60_000_000_000;
+
+/// The faults of a history, as every partition has to consider them.
+#[derive(Debug, Default)]
+pub(super) struct Events {
+    pub(super) faults: BrokerFaults,
+    /// What those that destroyed data did, by their rows.
+    pub(super) losses: BTreeMap<usize, DataLoss>,
+    /// What another tool's nemesis put at risk. Its rows do not say which brokers it hit, so that is the same in every partition.
+    pub(super) foreign: Vec<Exposure>,
+}
+
+impl Events {
+    pub(super) fn exposed(&self, partition: &ObservedPartition) -> Exposed {
+        let terms = Terms::new(partition, &self.faults);
+        let mut all = self.foreign.clone();
+        all.extend(terms.handovers.iter().flat_map(of_handover));
+        for fault in self.faults.iter() {
+            let is_own = terms.hits_replica(fault);
+            if !is_own && !terms.reaches_others(fault) {
+                continue;
+            }
+            let event = Failover::Fault { row: fault.row };
+            all.push(Exposure::new(Risk::Availability, event, fault.period()));
+            all.extend(without_election(&terms, fault));
+            if !is_own {
+                continue;
+            }
+            let loss = self.losses.get(&fault.row);
+            all.extend(loss.map(|loss| of_storage(&terms, partition, fault, loss)));
+            all.extend(of_log_start(&terms, fault).into_iter().chain(of_clock(&terms, fault)));
+        }
+        Exposed::from_iter(all)
+    }
+}
+
+pub(super) fn of_handover(one: &Handover) -> impl Iterator<Item = Exposure> + use<> {
+    let leader = Exposure {
+        lowest: one.lowest,
+        epoch: one.epoch,
+        elected: one.seen,
+        ended: one.ended,
+        ..Exposure::new(Risk::Leader, one.event, one.period)
+    };
+    let unclean = (!one.is_clean).then_some(Exposure { risk: Risk::UncleanElection, ..leader });
+    let until_seen = Period { to: one.seen.unwrap_or(i64::MAX), ..one.period };
+    [leader, Exposure::new(Risk::Availability, one.event, until_seen)].into_iter().chain(unclean)
+}
+
+/// What a fault can have cost although no election shows it: a leader that restarts may have forgotten something even if it keeps its
+/// epoch, and not every history would show an election.
+fn without_election(terms: &Terms<'_>, fault: &Fault) -> impl Iterator<Item = Exposure> + use<> {
+    let period = fault.period();
+    let during = terms
+        .since(period.from)
+        .map(|all| &all[..all.partition_point(|term| term.seen <= period.to)]);
+    let stays = |term: &Term| term.is_hit_by(fault) && !term.was_ended_by(fault);
+    let hit_leader = during.is_none_or(|all| all.iter().any(stays));
+    let is_shown = during.is_some() && terms.has_epochs && fault.healed.is_some();
+    let may_depose = hit_leader || terms.reaches_others(fault);
+    let has_restarted = hit_leader && fault.nature.impact == Some(Impact::EndsProcess);
+    let is_unshown = may_depose && !is_shown;
+    let risks = [
+        (has_restarted || is_unshown).then_some(Risk::Leader),
+        // A leader that comes back without its data is no longer in sync.
+        (is_unshown || (has_restarted && fault.takes_data())).then_some(Risk::UncleanElection),
+    ];
+    let (event, ended) = (Failover::Fault { row: fault.row }, period.to);
+    let period = Period { to: ended.saturating_add(ELECTION_DELAY_NS), ..period };
+    let exposure = move |risk| Exposure { ended, ..Exposure::new(risk, event, period) };
+    risks.into_iter().flatten().map(exposure)
+}
+
+/// When the brokers of a fault can have led with what it did to them.
+struct Affected {
+    /// When the first of these terms can have begun.
+    from: i64,
+    /// Until when the predecessor of the last can have answered.
+    taken_over: i64,
+    /// When the last was over.
+    to: i64,
+}
+
+/// The terms in which the brokers of a fault led before they had recovered from it, if there were any. A follower recovers by catching
+/// up with its leader, unless the effect `lasts`.
+fn affected(terms: &Terms<'_>, fault: &Fault, lasts: bool) -> Option<Affected> {
+    let period = fault.period();
+    let Some(later) = terms.since(period.from).filter(|_| terms.has_epochs) else {
+        return Some(Affected { from: i64::MIN, taken_over: i64::MIN, to: i64::MAX });
+    };
+    let restarted = fault.released.unwrap_or(period.to);
+    let recovered = |node: i32| terms.caught_up(node, restarted).filter(|_| !lasts);
+    let all_recovered = fault.nodes.iter().map(|node| recovered(*node).unwrap_or(i64::MAX)).max();
+    let all_recovered = all_recovered.unwrap_or(i64::MAX);
+    let is_affected = |term: &&Term| {
+        // A successor that was in sync has all that was committed.
+        let is_replaced = term.was_ended_by(fault) && term.ended.is_some_and(|one| one.is_clean);
+        let has_recovered = term.node.and_then(recovered).is_some_and(|time| time < term.seen);
+        term.is_hit_by(fault) && !is_replaced && !has_recovered
+    };
+    let before_recovery = later.iter().take_while(|term| term.period().from <= all_recovered);
+    let mut own = before_recovery.filter(is_affected);
+    let first = own.next()?;
+    let last = own.last().unwrap_or(first);
+    let taken_over = last.began.filter(|_| last.seen > period.from).map(|one| one.period.to);
+    Some(Affected {
+        from: first.period().from,
+        taken_over: taken_over.unwrap_or(i64::MIN),
+        to: last.period().to,
+    })
+}
+
+/// A power loss takes what was not flushed, however old that is. Damaged files can cost any record for as long as their broker leads.
+fn of_storage(
+    terms: &Terms<'_>,
+    partition: &ObservedPartition,
+    fault: &Fault,
+    loss: &DataLoss,
+) -> Exposure {
+    let (lasts, led) =
+        (fault.nature.leaves_damage, affected(terms, fault, fault.nature.leaves_damage));
+    let last = fault.healed_in.filter(|_| !lasts).unwrap_or(usize::MAX);
+    let mut span = Span { first: fault.row, last, period: Period::ALWAYS };
+    if let Some(led) = &led {
+        if lasts {
+            span.period.to = led.to;
+        } else if led.taken_over > fault.period().to {
+            (span.last, span.period.to) = (usize::MAX, led.taken_over);
+        }
+    }
+    let count = |nodes: &BTreeSet<i32>| match &partition.replicas {
+        Some(replicas) => nodes.intersection(replicas).count(),
+        None => nodes.len(),
+    };
+    Exposure {
+        reaches_leader: led.is_some(),
+        lacking: Lacking { lost: count(&loss.lost), lost_or_behind: count(&loss.lost_or_behind) },
+        ..Exposure::new(Risk::Storage, Failover::Fault { row: fault.row }, span)
+    }
+}
+
+/// A broker that restarts has the log start offset of its last checkpoint, until a leader tells it the current one.
+fn of_log_start(terms: &Terms<'_>, fault: &Fault) -> Option<Exposure> {
+    (fault.nature.impact == Some(Impact::EndsProcess)).then_some(())?;
+    let (period, led) = (fault.period(), affected(terms, fault, false)?);
+    let span = Period { from: period.from.max(led.from), to: period.to.max(led.taken_over) };
+    Some(Exposure {
+        oldest: period.from.saturating_sub(CHECKPOINT_NS),
+        ..Exposure::new(Risk::LogStart, Failover::Fault { row: fault.row }, span)
+    })
+}
+
+/// Each replica applies retention by its own clock, and does not fetch again what it has deleted.
+fn of_clock(terms: &Terms<'_>, fault: &Fault) -> Option<Exposure> {
+    (fault.nature.effect == Effect::MovesClocks).then_some(())?;
+    let last = fault.healed_in.unwrap_or(usize::MAX);
+    let span = Span { first: fault.row, last, period: Period::ALWAYS };
+    Some(Exposure {
+        reaches_leader: affected(terms, fault, true).is_some(),
+        ..Exposure::new(Risk::Clock, Failover::Fault { row: fault.row }, span)
+    })
+}
