@@ -23,12 +23,19 @@ pub(crate) struct Terms {
     harms: Harms,
     /// Whether no election can have caused it, so that the settings which let one lose records permit nothing.
     pub(crate) is_uncut: bool,
+    /// Whether no unclean one can.
+    is_clean: bool,
 }
 
 impl Terms {
     /// The same for a case that no election can have caused, if it `is_uncut`.
     pub(crate) fn uncut(self, is_uncut: bool) -> Terms {
         Terms { is_uncut, ..self }
+    }
+
+    /// Only what they say of elections.
+    pub(crate) fn of_elections(self) -> Terms {
+        Terms { is_uncut: self.is_uncut, is_clean: self.is_clean, ..Terms::default() }
     }
 
     /// The same without the faults that cut logs.
@@ -52,7 +59,7 @@ impl Promises {
         terms.topic.inspect(|topic| topic.apply(&mut own.config));
         own.adopt(terms.producers);
         own.harms = terms.harms;
-        if terms.is_uncut {
+        if terms.is_uncut || terms.is_clean {
             (own.config.unclean_leader_election, own.harms.elects_unclean) = (Some(false), false);
         }
         own.is_uncut = terms.is_uncut;
@@ -70,6 +77,8 @@ impl Context<'_> {
             producers: promises.weakest(self.history, operations),
             harms: self.harms(scope),
             is_uncut: self.is_uncut(scope),
+            is_clean: promises.unclean()
+                && self.election(scope, Risk::UncleanElection) == Answer::RuledOut,
         }
     }
 

@@ -212,20 +212,26 @@ impl<'o> Terms<'o> {
         let healed = faults.greatest_that(END, is_cause).map(|fault| fault.period().to);
         let ended = healed.map_or(seen, |healed| healed.max(seen));
         let is_dead = |old: &Leadership| faults.any(|fault| fault.keeps_dead(old.node, seen));
-        let gone = old.and_then(|old| if is_dead(old) { Some(seen) } else { self.resigned(old) });
+        let gone =
+            old.and_then(|old| if is_dead(old) { Some(seen) } else { self.resigned(old, from) });
         let to = ended.saturating_add(ELECTION_DELAY_NS).min(gone.unwrap_or(i64::MAX)).max(seen);
         Handover { period: Period { from, to }, ended: ended.min(to), ..own }
     }
 
-    /// By when a leader had heard that it was deposed: it logged that it follows, or it was in sync with another leader.
-    fn resigned(&self, old: &Leadership) -> Option<i64> {
+    /// By when a leader had heard that it was deposed: it logged that it follows, or it was in sync with another leader. It still
+    /// led at the time `leading`.
+    fn resigned(&self, old: &Leadership, leading: i64) -> Option<i64> {
         let logged = self.observed.follows.get(&old.node).and_then(|all| {
             let later = &all[all.partition_point(|(time, _)| *time < old.time)..];
             let is_newer = |epoch: i32| old.epoch.is_some_and(|own| own < epoch);
             Some(later.iter().find(|(_, epoch)| is_newer(*epoch))?.0)
         });
-        // The in-sync replicas of its own first moments may be seen after it.
-        let returned = self.caught_up(old.node, old.time.saturating_add(ELECTION_DELAY_NS));
+        // A leader never leaves its own in-sync replicas, but those from before its election may still be the last that were seen.
+        let sets = &self.observed.in_sync;
+        let current = sets[..sets.partition_point(|set| set.time <= leading)].last();
+        let was_in_sync = current.is_some_and(|set| set.nodes.contains(&old.node));
+        let returned =
+            self.caught_up(old.node, leading).filter(|_| was_in_sync && old.time <= leading);
         logged.into_iter().chain(returned).min()
     }
 
