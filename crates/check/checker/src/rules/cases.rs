@@ -124,8 +124,8 @@ impl<'a> Case<'a> {
             }
             (_, About::Either(both)) => both.into_iter().flatten().min(),
             // A jump rests on the position that it began at.
-            (_, About::Reversed(jump) | About::Skipped(jump)) => {
-                jump.from.1.map(|from| from.saturating_add(1))
+            (_, About::Reversed([from, _]) | About::Skipped { records: [from, _], .. }) => {
+                from.1.map(|offset| offset.saturating_add(1))
             }
             (_, About::Transaction(_)) => None,
         };
