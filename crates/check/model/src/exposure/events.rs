@@ -70,10 +70,11 @@ fn without_election(terms: &Terms<'_>, fault: &Fault) -> impl Iterator<Item = Ex
     let may_depose = hit_leader || terms.reaches_others(fault);
     let has_restarted = hit_leader && fault.nature.impact == Some(Impact::EndsProcess);
     let is_unshown = may_depose && !is_shown;
+    // A leader that comes back is not known to be in sync if it has lost data, or if no in-sync replicas are recorded.
+    let may_be_behind = fault.takes_data() || !terms.has_in_sync();
     let risks = [
         (has_restarted || is_unshown).then_some(Risk::Leader),
-        // A leader that comes back without its data is no longer in sync.
-        (is_unshown || (has_restarted && fault.takes_data())).then_some(Risk::UncleanElection),
+        (is_unshown || (has_restarted && may_be_behind)).then_some(Risk::UncleanElection),
     ];
     let (event, ended) = (Failover::Fault { row: fault.row }, period.to);
     let period = Period { to: ended.saturating_add(ELECTION_DELAY_NS), ..period };

@@ -127,6 +127,10 @@ impl<'o> Terms<'o> {
         returns.get(returns.partition_point(|time| *time <= after)).copied()
     }
 
+    pub(super) fn has_in_sync(&self) -> bool {
+        !self.observed.in_sync.is_empty()
+    }
+
     /// Whether a fault hit a broker that can have held a replica.
     pub(super) fn hits_replica(&self, fault: &Fault) -> bool {
         self.observed.replicas.as_ref().is_none_or(|all| all.iter().any(|node| fault.hits(*node)))
