@@ -36,9 +36,13 @@ impl Events {
             if !is_own {
                 continue;
             }
-            let loss = self.losses.get(&fault.row);
-            all.extend(loss.map(|loss| of_storage(&terms, partition, fault, loss)));
-            all.extend(of_log_start(&terms, fault).into_iter().chain(of_clock(&terms, fault)));
+            if let Some(loss) = self.losses.get(&fault.row) {
+                all.extend(of_storage(&terms, partition, fault, loss));
+            }
+            if fault.nature.effect == Effect::MovesClocks {
+                all.extend(of_clock(&terms, fault));
+            }
+            all.extend(of_log_start(&terms, fault));
         }
         Exposed::from_iter(all)
     }
@@ -121,33 +125,50 @@ fn affected(terms: &Terms<'_>, fault: &Fault, lasts: bool) -> Option<Affected> {
     })
 }
 
+/// What a fault put at risk on its own replicas, whether they lead or not: all that was sent by this row.
+fn on_replicas(risk: Risk, fault: &Fault, last: Option<usize>) -> Exposure {
+    let span = Span { first: fault.row, last: last.unwrap_or(usize::MAX), period: Period::ALWAYS };
+    Exposure {
+        reaches_leader: false,
+        ..Exposure::new(risk, Failover::Fault { row: fault.row }, span)
+    }
+}
+
+/// The same from the time at which one of them leads.
+fn on_leader(mut own: Exposure, fault: &Fault, led: &Affected) -> Exposure {
+    if led.from > fault.period().from {
+        own.span.period.from = led.from;
+    }
+    Exposure { reaches_leader: true, ..own }
+}
+
 /// A power loss takes what was not flushed, however old that is. Damaged files can cost any record for as long as their broker leads.
 fn of_storage(
     terms: &Terms<'_>,
     partition: &ObservedPartition,
     fault: &Fault,
     loss: &DataLoss,
-) -> Exposure {
-    let (lasts, led) =
-        (fault.nature.leaves_damage, affected(terms, fault, fault.nature.leaves_damage));
-    let last = fault.healed_in.filter(|_| !lasts).unwrap_or(usize::MAX);
-    let mut span = Span { first: fault.row, last, period: Period::ALWAYS };
-    if let Some(led) = &led {
-        if lasts {
-            span.period.to = led.to;
-        } else if led.taken_over > fault.period().to {
-            (span.last, span.period.to) = (usize::MAX, led.taken_over);
-        }
-    }
+) -> impl Iterator<Item = Exposure> + use<> {
     let count = |nodes: &BTreeSet<i32>| match &partition.replicas {
         Some(replicas) => nodes.intersection(replicas).count(),
         None => nodes.len(),
     };
-    Exposure {
-        reaches_leader: led.is_some(),
+    let lasts = fault.nature.leaves_damage;
+    let own = Exposure {
         lacking: Lacking { lost: count(&loss.lost), lost_or_behind: count(&loss.lost_or_behind) },
-        ..Exposure::new(Risk::Storage, Failover::Fault { row: fault.row }, span)
-    }
+        ..on_replicas(Risk::Storage, fault, fault.healed_in.filter(|_| !lasts))
+    };
+    let led = affected(terms, fault, lasts).map(|led| {
+        let mut own = on_leader(own, fault, &led);
+        if lasts {
+            own.span.period.to = led.to;
+        } else if led.taken_over > fault.period().to {
+            // Until then the leader before it has shown clients what it lacks.
+            (own.span.last, own.span.period.to) = (usize::MAX, led.taken_over);
+        }
+        own
+    });
+    [own].into_iter().chain(led)
 }
 
 /// A broker that restarts has the log start offset of its last checkpoint, until a leader tells it the current one.
@@ -162,12 +183,7 @@ fn of_log_start(terms: &Terms<'_>, fault: &Fault) -> Option<Exposure> {
 }
 
 /// Each replica applies retention by its own clock, and does not fetch again what it has deleted.
-fn of_clock(terms: &Terms<'_>, fault: &Fault) -> Option<Exposure> {
-    (fault.nature.effect == Effect::MovesClocks).then_some(())?;
-    let last = fault.healed_in.unwrap_or(usize::MAX);
-    let span = Span { first: fault.row, last, period: Period::ALWAYS };
-    Some(Exposure {
-        reaches_leader: affected(terms, fault, true).is_some(),
-        ..Exposure::new(Risk::Clock, Failover::Fault { row: fault.row }, span)
-    })
+fn of_clock(terms: &Terms<'_>, fault: &Fault) -> impl Iterator<Item = Exposure> + use<> {
+    let own = on_replicas(Risk::Clock, fault, fault.healed_in);
+    [own].into_iter().chain(affected(terms, fault, true).map(|led| on_leader(own, fault, &led)))
 }

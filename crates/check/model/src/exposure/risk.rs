@@ -73,7 +73,7 @@ pub struct Exposure {
     pub epoch: Option<i32>,
     /// When the election was seen, if there was one.
     pub elected: Option<i64>,
-    /// Whether a broker that it affected led the partition. Otherwise only consumers that read from followers meet the damage.
+    /// Whether it is about a broker that leads the partition. Otherwise only consumers that read from followers meet the damage.
     pub reaches_leader: bool,
     /// The replicas that lack data.
     pub lacking: Lacking,

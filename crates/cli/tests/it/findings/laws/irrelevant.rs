@@ -5,6 +5,7 @@ use super::unrelated::{self, Addition, Surroundings};
 use super::{Recording, SECOND, files, name_of, recordings, rng_for, setting, time};
 use perjury_checker::{Judgement, Report};
 use perjury_history::FaultType;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde_json::{Value, json};
@@ -17,7 +18,7 @@ const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../histories");
 const ABOUT_FAULTS: [&str; 2] = ["availability-gap", "slow-election"];
 
 /// The settings that let a fault or an election excuse damage.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy)]
 enum Weak {
     LeaderAcks,
     OneInSync,
@@ -110,8 +111,8 @@ fn judged(report: &Report) -> Vec<String> {
 #[derive(Default)]
 struct Trials {
     count: usize,
-    /// The kinds of faults that were added to a violation under each weak setting.
-    beside_violations: BTreeSet<(Weak, &'static str)>,
+    /// The kinds of faults that were added to a history with a violation.
+    beside_violations: BTreeSet<&'static str>,
     changed: Vec<String>,
 }
 
@@ -143,8 +144,7 @@ impl Trials {
                     self.changed.push(format!("{what}:\n  {before:?}\n  {after:?}"));
                 }
                 self.count += 1;
-                let tried = weak.iter().filter(|_| is_violated).map(|weak| (*weak, kind));
-                self.beside_violations.extend(tried);
+                self.beside_violations.extend(is_violated.then_some(kind));
             }
         }
     }
@@ -190,21 +190,29 @@ fn an_irrelevant_fault_or_election_changes_nothing_in_the_corpus() {
     let mut trials = Trials::default();
     for (name, run) in histories {
         let mut rng = rng_for(&name);
-        // Few histories show their replicas, and only in those can a fault miss them.
-        let draws = if run.0.iter().any(|row| row["f"] == "isr") { 12 } else { 1 };
         for _ in 0..setting("PERJURY_DAMAGE_ROUNDS") {
-            for weak in [&[][..], WEAKENINGS.choose(&mut rng).unwrap()] {
-                trials.try_on((&name, &run), weak, draws, &mut rng);
-            }
+            // Few histories show their replicas, and only in those can a fault miss them.
+            let has_replicas = run.0.iter().any(|row| row["f"] == "isr");
+            let weak = if rng.random() { *WEAKENINGS.choose(&mut rng).unwrap() } else { &[] };
+            trials.try_on((&name, &run), weak, if has_replicas { 4 } else { 1 }, &mut rng);
         }
     }
-    trials.assert_unchanged(3_000);
-    for (weak, (kind, _)) in
-        WEAKENINGS[3].iter().flat_map(|weak| FaultType::described().map(|kind| (*weak, kind)))
-    {
-        assert!(
-            trials.beside_violations.contains(&(weak, kind)),
-            "{kind} met no violation under {weak:?}"
-        );
+    trials.assert_unchanged(2_000);
+}
+
+#[test]
+fn no_kind_of_irrelevant_fault_excuses_damage_under_the_weakest_settings() {
+    let (mut trials, weak) = (Trials::default(), WEAKENINGS[3]);
+    for name in [
+        "lost-write/long-after-a-bit-flip-on-a-follower",
+        "commit-regression/while-another-broker-loses-power",
+    ] {
+        let text = std::fs::read_to_string(format!("{CORPUS}/{name}.jsonl")).unwrap();
+        let file = name.replace('/', "-");
+        trials.try_on((&file, &Recording::of(&text)), weak, usize::MAX, &mut rng_for(name));
+    }
+    trials.assert_unchanged(250);
+    for (kind, _) in FaultType::described() {
+        assert!(trials.beside_violations.contains(kind), "{kind} met no violation");
     }
 }

@@ -154,7 +154,9 @@ fn rows(
             Some(rows)
         }
         Addition::ElectionAfterwards => {
-            election(kind, around.last_leader.as_ref()?, later + 10 * SECOND)
+            let mut rows = election(kind, around.last_leader.as_ref()?, later + 10 * SECOND)?;
+            rows.retain(|row| knows_replicas || row["f"] != "isr");
+            Some(rows)
         }
         Addition::ElectionOfAnotherTopic => {
             let old =
