@@ -3,7 +3,7 @@
 use crate::Model;
 use crate::exposure::Exposures;
 use crate::faults::{ForeignFault, Nature};
-use crate::leaders::{Election, ObservedPartition};
+use crate::leaders::{Election, ElectionRequest, ObservedPartition};
 use perjury_history::note::{ClusterNote, FaultNote, FaultPhase, Observation};
 use perjury_history::stored::{LateEnd, StoredLog};
 use std::collections::BTreeMap;
@@ -29,6 +29,7 @@ pub struct Builder {
     answered_epochs: BTreeMap<String, i64>,
     /// Answers to clients with another leader epoch than the answer before.
     elections_in_answers: BTreeMap<String, Vec<Election>>,
+    requests: Vec<ElectionRequest>,
 }
 
 impl Builder {
@@ -77,6 +78,11 @@ impl Builder {
         }
     }
 
+    /// Takes in a request for an unclean election.
+    pub fn unclean_election(&mut self, request: ElectionRequest) {
+        self.requests.push(request);
+    }
+
     /// Takes in a part of a log that the run has read from segments.
     pub fn stored_log(&mut self, row: usize, log: StoredLog) {
         self.model.stored.see(row, log);
@@ -95,7 +101,7 @@ impl Builder {
     /// The model.
     #[must_use]
     pub fn finish(self, Recorded { watches_leaders, has_all_faults }: Recorded) -> Model {
-        let Builder { mut model, other_elections, elections_in_answers, .. } = self;
+        let Builder { mut model, other_elections, elections_in_answers, requests, .. } = self;
         model.logs.finish();
         let replicas = model.logs.brokers_with_replicas().filter(|_| watches_leaders);
         model.faults.finish(|node| replicas.as_ref().is_none_or(|all| all.contains(&node)));
@@ -118,7 +124,8 @@ impl Builder {
         for (key, elections) in other_elections {
             partitions.entry(key).or_default().elections.extend(elections);
         }
-        model.exposures = Exposures::new(partitions, replicas, (&model.faults, &model.logs));
+        model.exposures =
+            Exposures::new(partitions, replicas, requests, (&model.faults, &model.logs));
         model
     }
 }

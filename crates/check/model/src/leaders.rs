@@ -53,6 +53,17 @@ pub(crate) struct Election {
     pub(crate) leader: Option<i32>,
 }
 
+/// A request for the election of a leader that need not be in sync.
+#[derive(Debug, Clone)]
+pub struct ElectionRequest {
+    /// The row in which it was made.
+    pub asked: usize,
+    /// The row by which it had been carried out, if that is known.
+    pub done: Option<usize>,
+    /// The partitions that it names; empty for all.
+    pub partitions: Vec<String>,
+}
+
 /// What a history shows of one partition's leaders and replicas.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ObservedPartition {

@@ -42,7 +42,7 @@ impl Context<'_> {
         let of_others = || {
             let may_be_unclean = self.promises.unclean()
                 || self.promises.topics_differ
-                || !self.around.unclean_elections.is_empty();
+                || self.other_exposure(scope, Risk::RequestedElection, &|_| true).is_some();
             may_be_unclean.then(|| self.other_exposure(scope, Risk::UncleanElection, &|_| true))?
         };
         match self.own_exposure(scope, risk, &|_| true).or_else(of_others) {
@@ -104,7 +104,7 @@ impl Context<'_> {
 
     /// Whether some setting or request lets an election cut logs.
     pub(crate) fn permits_cuts(&self) -> bool {
-        self.may_lose || self.promises.topics_differ || !self.around.unclean_elections.is_empty()
+        self.may_lose || self.promises.topics_differ || self.model.exposures.has_requests()
     }
 
     /// Whether no election can have led to a case: none put at risk what it rests on, or the log has a hole at the offset of its record.

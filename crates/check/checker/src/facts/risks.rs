@@ -1,15 +1,11 @@
-//! What the exposures of stored data mean under the settings of a history, and the unclean elections that were requested.
+//! What the exposures of stored data mean under the settings of a history.
 
-use crate::observations::{FaultTimeline, Recording, writes_count};
-use perjury_history::{Configuration, KeyId, Kind, MopRef};
+use crate::observations::{FaultTimeline, Op, Recording, writes_count};
+use perjury_history::{Configuration, KeyId, MopRef};
 use perjury_model::Period;
 use perjury_model::exposure::{Coordinator, Exposed, Exposure, Risk, Span};
-use perjury_model::points::{Points, figure};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
-
-const ASKED: usize = 0;
-const DONE: usize = 1;
 
 /// The rows from one to another, both included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,8 +61,6 @@ pub(crate) struct Risks {
     every_log: OnceLock<Exposed>,
     /// By the row of each operation that sends, what has put its records at risk since.
     of_sends: OnceLock<Vec<Harms>>,
-    /// The row of each request for an unclean election.
-    requests: Points<usize, 2>,
     /// What the header asks for, if the rows do not say when that happened.
     unplaced: Harms,
     /// The rows of the faults that destroy even what was synced.
@@ -86,14 +80,7 @@ impl Risks {
         let has_losses = exposures.has_fault(Risk::Storage);
         let hits_some = history.asks_to_take_data() && (history.first() > 0 || !has_losses);
         let hits_synced = hits_some && history.asks_to_take_synced_data();
-        let request = |&row: &usize| {
-            let asked = history.pair(row).map_or(row, |other| other.min(row));
-            (
-                [figure(asked), if history.kind(row) == Kind::Ok { figure(row) } else { i64::MAX }],
-                asked,
-            )
-        };
-        let has_any = has_losses || hits_some || !around.unclean_elections.is_empty();
+        let has_any = has_losses || hits_some || exposures.has_requests();
         let mut logs = Vec::new();
         if has_any || config.unclean_leader_election == Some(true) {
             let names = (0..).take(history.keys_len()).map(|id| history.key(KeyId(id)).to_string());
@@ -109,7 +96,6 @@ impl Risks {
             logs,
             every_log: OnceLock::new(),
             of_sends: OnceLock::new(),
-            requests: around.unclean_elections.iter().map(request).collect(),
             unplaced: Harms { hits_some, hits_synced, ..Harms::default() },
             of_synced: losses
                 .filter(|row| !history.spares_synced_data(history.spelling(*row)))
@@ -133,16 +119,17 @@ impl Risks {
         self.every_log.get_or_init(|| {
             let mut logs = Vec::from_iter(&self.logs);
             logs.dedup_by(|a, b| Arc::ptr_eq(a, b));
-            let cuts = logs
-                .iter()
-                .flat_map(|log| [Risk::Storage, Risk::UncleanElection].map(|risk| log.all(risk)));
+            let cuts = logs.iter().flat_map(|log| {
+                [Risk::Storage, Risk::UncleanElection, Risk::RequestedElection]
+                    .map(|risk| log.all(risk))
+            });
             cuts.flatten().copied().collect()
         })
     }
 
-    /// The row of the first request for an unclean election, or 0 if the header asks for faults that the rows do not show.
-    pub(super) fn first_without_exposure(&self) -> Option<usize> {
-        self.unplaced.hits_some.then_some(0).or_else(|| self.requests.all().least(ASKED).copied())
+    /// Whether the header asks for faults that destroy data, and the rows do not say when they were.
+    pub(super) fn has_unplaced(&self) -> bool {
+        self.unplaced.hits_some
     }
 
     /// Whether all replicas may lack what a fault destroyed.
@@ -161,19 +148,16 @@ impl Risks {
             || (one.lacking.lost > 1 && self.hits_all(one))
     }
 
-    /// What may have harmed something in a span. `is_recorded` says whether the history would show an election there.
-    pub(super) fn harms(&self, span: Span, is_recorded: bool, is_exposed: IsExposed<'_>) -> Harms {
+    /// What may have harmed something that is so exposed.
+    pub(super) fn harms(&self, is_exposed: IsExposed<'_>) -> Harms {
         if !self.has_any {
             return Harms::default();
         }
-        let requests = self.requests.all().at_most(ASKED, span.last).at_least(DONE, span.first);
         let has_lost = |is_it: &dyn Fn(&Exposure) -> bool| {
             is_exposed(Risk::Storage, &|one| self.is_met(one) && is_it(one))
         };
         self.unplaced.or(Harms {
-            elects_unclean: requests.exists()
-                && (!(is_recorded && self.is_complete)
-                    || is_exposed(Risk::UncleanElection, &|_| true)),
+            elects_unclean: is_exposed(Risk::RequestedElection, &|_| true),
             hits_some: has_lost(&|one| !self.hits_all(one)),
             hits_all: has_lost(&|one| self.hits_all(one)),
             hits_synced: has_lost(&|one| {
@@ -183,8 +167,7 @@ impl Risks {
     }
 
     fn harms_to(&self, log: &Exposed, span: Span) -> Harms {
-        let is_recorded = log.is_recorded(span.period.from);
-        self.harms(span, is_recorded, &|risk, is_it| log.find(risk, span, is_it).is_some())
+        self.harms(&|risk, is_it| log.find(risk, span, is_it).is_some())
     }
 
     /// What may have harmed any log while clients used it.
@@ -220,7 +203,10 @@ impl Risks {
 
 /// The rows from the first operation to the last that can show damage.
 fn observed(history: &Recording<'_>, around: &FaultTimeline) -> Rows {
-    let is_operation = |row: &usize| history.process(*row).is_some_and(|one| one.is_client());
+    let is_operation = |row: &usize| {
+        history.process(*row).is_some_and(|one| one.is_client())
+            && !matches!(history.op(*row), Op::ElectLeaders | Op::ElectUnclean)
+    };
     let last = [
         (0..history.len()).rfind(is_operation),
         around.final_read.as_ref().map(|read| read.end),

@@ -121,8 +121,11 @@ impl Context<'_> {
         let has_markers = scope.id.is_some_and(|id| self.index.key(id).producers.has_transactions);
         let is_of_clients = scope.reach != Reach::Record;
         let is_transactional = has_markers || (is_of_clients && self.promises.has_transactions);
-        let earliest =
-            if risk != Risk::Storage || scope.since == Since::FirstUse { whole } else { span };
+        let earliest = if risk == Risk::UncleanElection || scope.since == Since::FirstUse {
+            whole
+        } else {
+            span
+        };
         let of_coordinator = |coordinator: Coordinator| {
             let exposed = self.model.exposures.of_coordinator(coordinator);
             // The commits that a case rests on are among its operations, unless transactions made them.
@@ -150,7 +153,7 @@ impl Context<'_> {
         let has_markers =
             || scope.id.is_some_and(|id| self.index.key(id).producers.has_transactions);
         match risk {
-            Risk::Storage => scope.since == Since::FirstUse,
+            Risk::Storage | Risk::RequestedElection => scope.since == Since::FirstUse,
             _ => scope.reach != Reach::Record && (scope.since == Since::FirstUse || has_markers()),
         }
     }

@@ -104,13 +104,16 @@ impl Context<'_> {
     /// The row before which no fault and no request for an election can have cut a log.
     pub(super) fn first_harm(&self, id: KeyId) -> Option<usize> {
         let risks = &self.promises.risks;
-        let first = Cell::new(risks.first_without_exposure());
-        self.is_exposed(self.until(Some(id), usize::MAX), Risk::Storage, &|one| {
+        let first = Cell::new(risks.has_unplaced().then_some(0));
+        let note = |one: &Exposure| {
             first.set(
                 first.get().into_iter().chain(risks.is_met(one).then_some(one.span.first)).min(),
             );
             false
-        });
+        };
+        for risk in [Risk::Storage, Risk::RequestedElection] {
+            self.is_exposed(self.until(Some(id), usize::MAX), risk, &note);
+        }
         first.get()
     }
 
@@ -126,14 +129,7 @@ impl Context<'_> {
     }
 
     fn harms(&self, scope: Scope) -> Harms {
-        let risks = &self.promises.risks;
-        if !risks.has_any {
-            return Harms::default();
-        }
-        let is_back = self.reaches_back(scope, Risk::Storage);
-        let span = if is_back { self.whole_span(scope) } else { self.span(scope.rows) };
-        let is_recorded = scope.id.is_some_and(|id| self.exposed(id).is_recorded(span.period.from));
-        risks.harms(span, is_recorded, &|risk, is_it| self.is_exposed(scope, risk, is_it))
+        self.promises.risks.harms(&|risk, is_it| self.is_exposed(scope, risk, is_it))
     }
 
     fn is_exposed(&self, scope: Scope, risk: Risk, is_it: &dyn Fn(&Exposure) -> bool) -> bool {

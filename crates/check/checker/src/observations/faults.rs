@@ -1,11 +1,11 @@
 //! Faults and cluster observations: the rows that are not from clients.
 
-use super::foreign::{elects_unclean, foreign_fault, nature};
+use super::foreign::{foreign_fault, nature, unclean_election};
 use super::{Op, Recorder, Recording, is_client, writes_count};
 use perjury_history::note::{FinalReads, Observation, RunNote, RunPhase, Setting};
 use perjury_history::recovery::Recovery;
 use perjury_history::witness::Testimony;
-use perjury_history::{Claim, Kind, MopRef, Note, OpError, Process};
+use perjury_history::{Claim, Kind, MopRef, Note, Process};
 use perjury_model::{Builder, Model, Recorded};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,8 +52,6 @@ impl Described {
 pub(crate) struct FaultTimeline {
     /// What the rows about faults, leaders, replicas and brokers show. It is empty until the history's claims are settled.
     pub(crate) model: Model,
-    /// The rows of the requests for unclean elections.
-    pub(crate) unclean_elections: Vec<usize>,
     /// The first row that may have removed records, topics or offsets, without naming them in a known form.
     pub(crate) unfollowed: Option<usize>,
     /// How long the cluster took to form.
@@ -137,9 +135,12 @@ impl FaultTimeline {
                 }
                 None if history.process(i) == Some(Process::Nemesis) => {
                     model.foreign_fault(foreign_fault(history, i, value));
-                    all.administered_by_nemesis(i, history.op(i), value);
+                    unclean_election(history, i, value)
+                        .into_iter()
+                        .for_each(|one| model.unclean_election(one));
+                    all.administered_by_nemesis(i, history.op(i));
                 }
-                None if is_client(history, i) => all.altered(i, history.op(i), outcome, value),
+                None if is_client(history, i) => all.altered(history, i, value, model),
                 None => match Testimony::at(history, i) {
                     Some(Testimony::StoredLog(log)) => model.stored_log(i, log),
                     Some(Testimony::LateEnds { requests }) => model.late_ends(requests),
@@ -171,8 +172,7 @@ impl FaultTimeline {
     }
 
     /// Notes what another tool's nemesis did as an administrator.
-    fn administered_by_nemesis(&mut self, row: usize, op: Op, value: Option<&Value>) {
-        self.unclean_elections.extend(elects_unclean(op, value).then_some(row));
+    fn administered_by_nemesis(&mut self, row: usize, op: Op) {
         if matches!(op, Op::DeleteRecords | Op::DeleteGroups | Op::RemoveOffsets | Op::OtherRemoval)
         {
             self.unfollowed.get_or_insert(row);
@@ -202,16 +202,19 @@ impl FaultTimeline {
     /// Notes what a client did that changes the promises: an unclean election, or a removal in an unknown form.
     fn altered(
         &mut self,
+        history: &Recording<'_>,
         row: usize,
-        op: Op,
-        (kind, error): (Kind, Option<&OpError>),
         value: Option<&Value>,
+        model: &mut Builder,
     ) {
+        let (op, kind, error) = (history.op(row), history.kind(row), history.error(row));
         let may_be_done = kind != Kind::Fail || error.is_some_and(super::leaves_open);
         if !(kind.is_completion() && may_be_done) {
             return;
         }
-        self.unclean_elections.extend(elects_unclean(op, value).then_some(row));
+        unclean_election(history, row, value)
+            .into_iter()
+            .for_each(|one| model.unclean_election(one));
         let has_offsets =
             value.is_some_and(|value| value.is_object() && !value["topic"].is_string());
         if op == Op::OtherRemoval || (op == Op::DeleteRecords && !has_offsets) {

@@ -3,9 +3,9 @@
 use super::values::{named, normal};
 use super::{Op, Recording};
 use perjury_history::watch::SILENT_MS;
-use perjury_history::{DataLoss, FaultDomain, FaultType, Maintenance, ProcessEffect};
+use perjury_history::{DataLoss, FaultDomain, FaultType, Kind, Maintenance, ProcessEffect};
 use perjury_model::faults::{Effect, ForeignFault, Nature};
-use perjury_model::leaders::Impact;
+use perjury_model::leaders::{ElectionRequest, Impact};
 use perjury_report::watched::{ELECTION, OUTAGE, SETTING};
 use serde_json::Value;
 
@@ -157,8 +157,22 @@ pub(super) fn foreign_fault(
     ForeignFault { row, time, effect, leaves_damage, nodes: nodes.max(1) }
 }
 
-/// Whether this requests the election of a leader that need not be in sync.
-pub(super) fn elects_unclean(op: Op, value: Option<&Value>) -> bool {
+/// The request of this row, if it is for the election of a leader that need not be in sync.
+pub(super) fn unclean_election(
+    history: &Recording<'_>,
+    row: usize,
+    value: Option<&Value>,
+) -> Option<ElectionRequest> {
+    let keys = value.and_then(|value| value["keys"].as_array()).into_iter().flatten();
+    let names = keys.map(|key| key.as_str().map(str::to_owned));
+    elects_unclean(history.op(row), value).then(|| ElectionRequest {
+        asked: history.pair(row).map_or(row, |other| other.min(row)),
+        done: (history.kind(row) == Kind::Ok).then_some(row),
+        partitions: names.collect::<Option<_>>().unwrap_or_default(),
+    })
+}
+
+fn elects_unclean(op: Op, value: Option<&Value>) -> bool {
     let is_type = |value: &Value| {
         value
             .as_str()

@@ -18,12 +18,16 @@ pub(super) struct Events {
     pub(super) losses: BTreeMap<usize, DataLoss>,
     /// What another tool's nemesis put at risk. Its rows do not say which brokers it hit, so that is the same in every partition.
     pub(super) foreign: Vec<Exposure>,
+    /// The requests for unclean elections, by the partition that they name; `None` for those that may mean any.
+    pub(super) requests: BTreeMap<Option<String>, Vec<Exposure>>,
 }
 
 impl Events {
-    pub(super) fn exposed(&self, partition: &ObservedPartition) -> Exposed {
+    pub(super) fn exposed(&self, name: Option<&str>, partition: &ObservedPartition) -> Exposed {
         let terms = Terms::new(partition, &self.faults);
         let mut all = self.foreign.clone();
+        let names = [None, name.map(str::to_owned)];
+        all.extend(names.iter().filter_map(|name| self.requests.get(name)).flatten());
         all.extend(terms.handovers.iter().flat_map(of_handover));
         for fault in self.faults.iter() {
             let is_own = terms.hits_replica(fault);

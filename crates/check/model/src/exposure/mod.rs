@@ -15,7 +15,7 @@ use self::events::{CHECKPOINT_NS, Events, of_handover};
 use self::terms::{Handover, Terms};
 use crate::Period;
 use crate::faults::{Effect, Faults, ForeignFault};
-use crate::leaders::{ELECTION_DELAY_NS, Failover, ObservedPartition};
+use crate::leaders::{ELECTION_DELAY_NS, ElectionRequest, Failover, ObservedPartition};
 use crate::log::Logs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -61,6 +61,7 @@ impl Exposures {
     pub(crate) fn new(
         partitions: BTreeMap<String, ObservedPartition>,
         holders: Option<BTreeSet<i32>>,
+        requests: Vec<ElectionRequest>,
         (faults, logs): (&Faults, &Logs),
     ) -> Exposures {
         let of_brokers = faults.timeline().iter().filter(|one| one.nature.impact.is_some());
@@ -68,6 +69,7 @@ impl Exposures {
             faults: of_brokers.cloned().collect(),
             losses: faults.data_losses(|node, from, to| logs.stays_out_of_sync(node, from, to)),
             foreign: of_foreign_faults(faults),
+            requests: of_requests(requests, |name| partitions.contains_key(name)),
         };
         let partitions = partitions.into_iter().map(|(name, one)| (name, (one, OnceLock::new())));
         Exposures {
@@ -86,7 +88,7 @@ impl Exposures {
             return self.anywhere();
         };
         exposed.get_or_init(|| {
-            let mut exposed = self.events.exposed(observed);
+            let mut exposed = self.events.exposed(Some(partition), observed);
             let is_complete = observed.has_all_faults && !self.has_foreign_faults;
             exposed.recorded_from =
                 observed.leaders.first().filter(|_| is_complete).map(|one| one.time);
@@ -116,7 +118,9 @@ impl Exposures {
         // A recorder that names some internal topics would have named this one, so the cluster keeps that state in another way.
         if self.partitions.keys().any(|name| name.starts_with("__")) {
             let replicas = self.holders.clone();
-            return self.events.exposed(&ObservedPartition { replicas, ..Default::default() });
+            return self
+                .events
+                .exposed(None, &ObservedPartition { replicas, ..Default::default() });
         }
         // Otherwise any election may be the sign that the coordinator's log got another leader too.
         let mut all = Vec::from_iter(self.anywhere().every().copied());
@@ -132,13 +136,20 @@ impl Exposures {
     /// Those of a partition about which the history says nothing.
     #[must_use]
     pub fn anywhere(&self) -> &Arc<Exposed> {
-        self.unrecorded.get_or_init(|| Arc::new(self.events.exposed(&ObservedPartition::default())))
+        self.unrecorded
+            .get_or_init(|| Arc::new(self.events.exposed(None, &ObservedPartition::default())))
     }
 
     /// Whether any fault has such a risk, in whichever partition.
     #[must_use]
     pub fn has_fault(&self, risk: Risk) -> bool {
         self.anywhere().all(risk).next().is_some()
+    }
+
+    /// Whether anybody asked for an unclean election.
+    #[must_use]
+    pub fn has_requests(&self) -> bool {
+        !self.events.requests.is_empty()
     }
 
     /// Whether every replica of a partition worked during a period, and it was not seen to get another leader.
@@ -165,6 +176,24 @@ impl Exposures {
         let checkpoint = checkpoint.map_or(i64::MAX, |set| set.saturating_add(CHECKPOINT_NS));
         faults.took_down(replicas, span.first..span.last, checkpoint)
     }
+}
+
+/// What requests for unclean elections put at risk. A name that no row about leaders has may stand for any partition.
+fn of_requests(
+    requests: Vec<ElectionRequest>,
+    is_known: impl Fn(&str) -> bool,
+) -> BTreeMap<Option<String>, Vec<Exposure>> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    for ElectionRequest { asked, done, partitions } in requests {
+        let span = Span { first: asked, last: done.unwrap_or(usize::MAX), period: Period::ALWAYS };
+        let event = Failover::Election { row: asked, leader: None };
+        let is_exact = !partitions.is_empty() && partitions.iter().all(|name| is_known(name));
+        let names = if is_exact { partitions.into_iter().map(Some).collect() } else { vec![None] };
+        for name in names {
+            all.entry(name).or_default().push(Exposure::new(Risk::RequestedElection, event, span));
+        }
+    }
+    all
 }
 
 /// What the rows of another tool's nemesis put at risk.

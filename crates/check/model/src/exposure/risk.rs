@@ -17,6 +17,8 @@ pub enum Risk {
     Leader,
     /// Committed records, if the settings allow it: the new leader was not seen to be in sync.
     UncleanElection,
+    /// The same whatever the settings are: somebody asked for an unclean election.
+    RequestedElection,
     /// Records that a replica had stored.
     Storage,
     /// A new log start offset, which a broker had not yet written to disk.

@@ -163,8 +163,7 @@ fn rows(
                 json!({"topic": "elsewhere", "partition": 0, "from": null, "to": 1, "epoch": 0});
             let begins = json!({"time": first, "process": "cluster", "type": "info", "f": "leader", "value": old});
             let mut rows = election(kind, &old, at)?;
-            // In-sync replicas say that the recorder watches them, and a request counts wherever it does not.
-            rows.retain(|row| knows_replicas || row["f"] == "leader");
+            rows.retain(|row| knows_replicas || row["f"] != "isr");
             knows_coordinators.then(|| [begins].into_iter().chain(rows).collect())
         }
     }
