@@ -1,27 +1,28 @@
 //! The last stage of a check: the figures, the examples, the verdict and its sentences.
 
-use crate::causes::Causes;
-use crate::examples;
-use crate::facts::outages::Outages;
-use crate::facts::walk::Lag;
-use crate::facts::{Context, availability, counts};
+use crate::causes::{self, Causes};
+use crate::context::Context;
+use crate::figures::{availability, counts};
 use crate::finding::Finding;
-use crate::judgement::Outcome;
 use crate::judgement::answer::{self, Allowances};
 use crate::judgement::coverage::CoverageCheck;
 use crate::judgement::explain::SummaryWriter;
-use crate::judgement::{conclude, confidence, goals, open};
+use crate::judgement::{Outcome, conclude, confidence, goals, open, results};
 use crate::ledger::{Fates, Ledger};
 use crate::listed::Checked;
 use crate::options::{Model, Options};
-use crate::report::{Anomaly, Availability, Counts, Judgement};
-use crate::report::{ContractReport, RealtimeLag, Report, Verdict};
+use crate::report::{
+    Anomaly, Availability, ContractReport, Counts, Judgement, RealtimeLag, Report, Verdict,
+};
 use crate::rules::RULES;
 use crate::subject::{Fit, Overview, Subject};
-use crate::{causes, general, names};
+use crate::{examples, general, names};
 use perjury_history::Claim;
 use perjury_history::printed::FileAccount;
 use perjury_linear::Budget;
+use perjury_model::consumers::walk::Lag;
+use perjury_model::par::attempt;
+use perjury_model::producers::outages::Outages;
 use perjury_report::transaction_version;
 use std::collections::BTreeMap;
 
@@ -110,7 +111,7 @@ pub(crate) fn of_kafka(
         cases.insert(judged.name(), listed.into_iter().map(|one| one.description.into()).collect());
     }
     let writer = SummaryWriter { outage, ..writer(subject, asked, &allowances) };
-    Checked::new(finish(subject, Model::Kafka, report, coverage, &writer), cases)
+    Checked::new(finish(subject, Model::Kafka, Some(ctx), report, coverage, &writer), cases)
 }
 
 /// The report on a history that is not Kafka's, or in which nothing can be judged.
@@ -126,7 +127,14 @@ pub(crate) fn of_other(
     let mut report = blank(subject, fit.model, counts, &coverage, asked);
     judge_other(subject, fit, budget, &mut report, &mut coverage);
     guess.inspect(|&(claim, why)| coverage.waits_for(claim.into(), why.into()));
-    finish(subject, fit.model, report, coverage, &writer(subject, asked, &Allowances::default()))
+    finish(
+        subject,
+        fit.model,
+        None,
+        report,
+        coverage,
+        &writer(subject, asked, &Allowances::default()),
+    )
 }
 
 /// Has the checker of the history's model fill in the report.
@@ -137,7 +145,7 @@ fn judge_other(
     report: &mut Report,
     coverage: &mut CoverageCheck,
 ) {
-    let Subject { history, options, .. } = subject;
+    let Subject { raw: history, options, .. } = subject;
     let open = match fit.model {
         _ if !fit.is_judged => {
             report.contract.name = names::NO_CONTRACT.into();
@@ -174,7 +182,7 @@ fn blank(
     coverage: &CoverageCheck,
     asked: &Options,
 ) -> Report {
-    let Subject { history, around, promises, options } = subject;
+    let Subject { history, around, promises, options, .. } = subject;
     let mut report = Report {
         contract: ContractReport {
             name: options.contract.as_str().into(),
@@ -183,7 +191,7 @@ fn blank(
             options: asked.words(),
             ..ContractReport::default()
         },
-        files: FileAccount::all(&history.header),
+        files: FileAccount::all(&subject.raw.header),
         counts,
         availability: availability::measure(history, around, &Outages::default()),
         ..Report::blank(model.as_str(), history.operations(), history.len() as u64)
@@ -212,6 +220,7 @@ fn writer<'a>(
 fn finish(
     subject: &Subject<'_>,
     model: Model,
+    ctx: Option<&Context<'_>>,
     mut report: Report,
     mut coverage: CoverageCheck,
     writer: &SummaryWriter<'_>,
@@ -227,8 +236,12 @@ fn finish(
         }
     }
     report.goals =
-        coverage.guarded("goals", || goals::measure(history, &report)).unwrap_or_default();
-    conclude(report, coverage, writer)
+        coverage.guarded("goals", || goals::measure(subject.raw, &report)).unwrap_or_default();
+    let unbroken =
+        ctx.map(|ctx| attempt(|| results::unbroken(ctx, &report, writer.allowances, &coverage)));
+    let unbroken =
+        unbroken.and_then(|all| coverage.noted("promises", all)).unwrap_or_else(results::unchecked);
+    conclude(report, coverage, &unbroken, writer)
 }
 
 /// Findings for the violations that have none, so that each has a signature: causes are sought only in histories of Kafka.

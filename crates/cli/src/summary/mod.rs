@@ -19,6 +19,7 @@ use perjury_checker::report::{Anomaly, Goal};
 use perjury_checker::{Judgement, Report, Verdict};
 use perjury_report::catalogue;
 use perjury_report::catalogue::brokers::BROKER_EXCEPTION;
+use perjury_report::catalogue::causes;
 use perjury_report::harm::{self, Harm};
 use perjury_report::party::Party;
 use perjury_report::phrases;
@@ -80,7 +81,11 @@ pub(crate) fn of(report: &Report, next: &[Next], run: Option<&Path>) -> String {
     entries.extend(goals(&report.goals));
     entries.extend(notes(report));
     let below: usize = next.iter().copied().map(Next::rows).sum();
-    let mut fitted = layout::fit(entries, ROWS.saturating_sub(below + 1));
+    let rows = ROWS.saturating_sub(below + 1);
+    let mut fitted = layout::fit(entries, rows);
+    // What happened comes first, so the results of the promises get the rows that are left.
+    let spare = rows.saturating_sub(fitted.iter().map(Vec::len).sum());
+    fitted.extend(layout::fit(Vec::from_iter(promises(report).filter(|_| spare > 0)), spare));
     if fitted.len() + next.len() > 1 {
         fitted[0].push(String::new());
     }
@@ -156,7 +161,7 @@ fn report_to(report: &Report) -> Option<Entry> {
             "Run `perjury evidence`, and send the bundle to the {}'s authors.",
             party.as_str()
         ),
-        _ => crate::causes::remedy(worst.cause.as_deref()?)?,
+        _ => causes::named(worst.cause.as_deref()?)?.remedy.to_string(),
     };
     Some(Entry::new("Remedy", PLAIN).with(&text, PLAIN))
 }
@@ -168,7 +173,7 @@ fn further_remedies(report: &Report) -> Option<Entry> {
     let causes = further
         .iter()
         .filter_map(|one| one.cause.as_deref())
-        .filter(|cause| crate::causes::remedy(cause).is_some());
+        .filter(|cause| causes::named(cause).is_some());
     let commands = Vec::from_iter(causes.map(|cause| format!("`perjury explain {cause}`")));
     let others = if further.len() == 1 { "second violation" } else { "further violations" };
     let text = format!("For the {others}, run {}.", commands.join(" and "));
@@ -202,6 +207,11 @@ fn fates(report: &Report, fates: &Fates) -> Entry {
         some(fates.undetermined, ", ", " undetermined"),
     );
     Entry::new("Ledger", PLAIN).with(&text, PLAIN).first()
+}
+
+fn promises(report: &Report) -> Option<Entry> {
+    let entry = Entry::new("Promises", PLAIN).with(&report.promises.in_brief(), PLAIN);
+    (!report.promises.is_unchecked()).then_some(entry)
 }
 
 /// An anomaly that is worth telling, with the finding that it heads.

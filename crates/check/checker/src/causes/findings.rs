@@ -4,19 +4,18 @@ use super::case::{CaseToExplain, is_about_records};
 use super::proof::Proof;
 use super::sorting::{self, Group, Part};
 use super::{chain, clients, diagram, exceptions, finding_fault, party, provers, trace};
-use crate::catalogue;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::excuse::Lookalike;
+use crate::context::Context;
 use crate::finding::{Finding, Link};
 use crate::judgement::judged::{Judged, Listed, Selection};
 use crate::ledger::Fates;
-use crate::names;
-use crate::observations::Op;
 use crate::report::Owner;
 use crate::rules::description::Description;
 use crate::rules::observe::Observations;
-use perjury_report::catalogue::published::Published;
+use crate::{catalogue, names};
+use perjury_model::cold::Order;
+use perjury_model::excuses::excuse::Lookalike;
+use perjury_model::rows::Op;
+use perjury_report::catalogue::causes::Cause;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,7 +65,7 @@ fn is_of_copies(judged: &Judged<'_>) -> bool {
 /// The cases of each finding. Both the findings and their anomalies are in the order in which they are told.
 fn groups<'j>(ctx: &'j Context<'j>, anomalies: &[&'j Judged<'j>], fates: Fates) -> Vec<Group<'j>> {
     let mut sought = anomalies.to_vec();
-    sought.retain(|one| one.is_violated() || provers::of(ctx, &one.rule, false).next().is_some());
+    sought.retain(|one| one.is_violated() || provers::of(ctx, one.name(), false).next().is_some());
     // A torn transaction also loses records, and says more than they do.
     sought.order_by_key(|one| (!one.is_violated(), one.name() != names::TORN_TRANSACTION));
     if sought.is_empty() {
@@ -145,14 +144,14 @@ fn finding(ctx: &Context<'_>, seen: &Observations, group: &mut Group<'_>) -> Opt
             first.map_or_else(Vec::new, |one| chain::of_operations(ctx, one)),
         ),
     };
-    let replicas = key.as_ref().and_then(|key| ctx.model.logs.of(key));
+    let replicas = key.as_ref().and_then(|key| ctx.cluster.logs.of(key));
     let chain = chain::ordered(chain::about(ctx, key.as_deref(), chain));
     let own = proofs.first().and_then(|proof| proof.listed).filter(|_| part == 0);
     let shown = own.unwrap_or_else(|| shown(cases, key.as_deref(), &chain));
     let mut finding = Finding {
         signature: group.signature.clone(),
         explains: group.parts[1..].iter().map(|part| part.judged.name().to_owned()).collect(),
-        cause: group.cause.map(str::to_owned),
+        cause: group.cause.map(|cause| cause.name.to_owned()),
         fault: proofs
             .first()
             .and_then(|_| finding_fault::of_all(ctx, &group.parts[part].cases, &proofs)),
@@ -174,8 +173,7 @@ fn completed(ctx: &Context<'_>, mut finding: Finding, group: &mut Group<'_>) -> 
         .iter()
         .map(|part| (part.judged.name().to_owned(), part.cases.worst_count()))
         .collect();
-    harm.published =
-        cause.and_then(Published::of).is_some_and(|bug| bug.affects(ctx.history.system()));
+    harm.published = cause.and_then(Cause::published).is_some_and(|bug| bug.affects(ctx.system()));
     finding.at_fault = party::at_fault(ctx, &finding, partitions_of(parts).as_ref());
     let Part { judged, cases } = &mut parts[0];
     if let Some(first) = cases.listed.first_mut()
@@ -254,8 +252,9 @@ fn missing(ctx: &Context<'_>, anomaly: &str) -> String {
             "The brokers' logs since the last fault may say why, and a replay with another client whether it is the client's doing.".to_owned()
         }
         None if ctx.promises.config.replication_factor == Some(1) => OF_ONE_REPLICA.to_owned(),
-        None if ctx.model.logs.has_replica_logs() => UNEXPLAINED.to_owned(),
-        None => SILENT.to_owned(),
+        None if !ctx.cluster.logs.has_replica_logs() => SILENT.to_owned(),
+        None if ctx.around.witnessed.has_traffic() => CAPTURED.to_owned(),
+        None => UNEXPLAINED.to_owned(),
     }
 }
 
@@ -270,3 +269,7 @@ const OF_ONE_REPLICA: &str = "One broker had the only copy. Its log at that time
 /// The text for a history that does have the nodes' reports.
 const UNEXPLAINED: &str = "The elections and log changes that the brokers reported do not explain it. Their requests and responses would: \
                            Apache Kafka's brokers log them with kafka.request.logger at level DEBUG.";
+
+/// The text for a run that has the traffic too.
+const CAPTURED: &str = "The elections and log changes that the brokers reported and the captured traffic prove none of the causes that Perjury \
+                        knows. The run's wire.pcapng has the requests and responses.";

@@ -5,19 +5,19 @@ use super::case::CaseToExplain;
 use super::chain::{self, cut, elected, operation};
 use super::proof::Proof;
 use super::records::slots;
-use crate::catalogue::brief::Cause;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::{Link, Step};
-use crate::names::cause;
+use crate::reach::{Damage, Reach};
 use crate::rules::observe::Observations;
 use crate::words;
-use perjury_history::{KeyId, ReplicaStep};
 use perjury_model::Answer;
-use perjury_model::faults::Fault;
-use perjury_model::leaders::ELECTION_DELAY_NS;
-use perjury_model::log::{Fate, LeaderEpoch, PartitionLog, Promised, ReplicaEvent, Whereabouts};
+use perjury_model::brokers::faults::Fault;
+use perjury_model::brokers::leaders::ELECTION_DELAY_NS;
+use perjury_model::brokers::replicas::{LeaderEpoch, PartitionLog, ReplicaEvent};
+use perjury_model::fates::versions::{Fate, Promised, Whereabouts};
+use perjury_model::records::Slot;
+use perjury_model::values::{KeyId, ReplicaStep};
+use perjury_report::catalogue::causes::{self, Cause};
 
 /// A value at an offset.
 #[derive(Debug, Clone, Copy)]
@@ -39,21 +39,21 @@ struct Record<'c> {
 
 /// A cause with its sentence and its steps.
 struct Explanation {
-    cause: Cause,
+    cause: &'static Cause,
     why: String,
     links: Vec<Link>,
 }
 
 /// The cause of a fate in which a later leader lacks a record.
-pub(super) fn cause_of(fate: Fate<'_>, is_acknowledged: bool) -> Option<Cause> {
+pub(super) fn cause_of(fate: Fate<'_>, is_acknowledged: bool) -> Option<&'static Cause> {
     Some(match fate {
-        Fate::LostAtRestart(_) => cause::NOT_ON_DISK,
-        Fate::LostWithLastReplica { .. } => cause::LAST_REPLICA_LOST_TAIL,
-        Fate::TruncatedBySuccessor(_) => cause::LEADER_CUT_ITS_LOG,
-        Fate::UncleanElection => cause::UNCLEAN_ELECTION,
-        Fate::NotReplicated if is_acknowledged => cause::ACKNOWLEDGED_EARLY,
-        Fate::NotReplicated => cause::SERVED_UNCOMMITTED,
-        Fate::DivergentTail { .. } => cause::DIVERGENT_LOG_KEPT,
+        Fate::LostAtRestart(_) => causes::NOT_ON_DISK,
+        Fate::LostWithLastReplica { .. } => causes::LAST_REPLICA_LOST_TAIL,
+        Fate::TruncatedBySuccessor(_) => causes::LEADER_CUT_ITS_LOG,
+        Fate::UncleanElection => causes::UNCLEAN_ELECTION,
+        Fate::NotReplicated if is_acknowledged => causes::ACKNOWLEDGED_EARLY,
+        Fate::NotReplicated => causes::SERVED_UNCOMMITTED,
+        Fate::DivergentTail { .. } => causes::DIVERGENT_LOG_KEPT,
         Fate::StartMoved(_) | Fate::Kept => return None,
     })
 }
@@ -76,7 +76,7 @@ pub(super) fn of_case(
 /// Proves why this value is not at this offset any more.
 pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, placed: Placed) -> Option<Proof> {
     let Placed { key, offset, slot } = placed;
-    let (log, there) = (ctx.model.logs.of(&ctx.key(key))?, seen.get(key, offset, slot));
+    let (log, there) = (ctx.cluster.logs.of(&ctx.key(key))?, seen.get(key, offset, slot));
     let sent = ctx.index.key(key).sent_at(slot).and_then(|row| ctx.history.time(row));
     let answered = there.sent.and_then(|row| ctx.answered_at(row, key, slot));
     let of_read = || log.earlier_version_of_read(offset, sent?, ctx.history.time(there.polled?)?);
@@ -89,10 +89,12 @@ pub(super) fn prove(ctx: &Context<'_>, seen: &Observations, placed: Placed) -> O
     };
     let proof = prove_before(ctx, seen, placed, i64::MAX);
     let earlier = match proof.as_ref().map(|proof| proof.cause) {
-        Some(cause::ACKNOWLEDGED_EARLY) => sent.zip(answered).and_then(|(sent, answered)| {
-            log.earlier_version_of_acknowledgement(offset, sent, answered)
-        }),
-        Some(cause::SERVED_UNCOMMITTED) => of_read(),
+        Some(cause) if cause == causes::ACKNOWLEDGED_EARLY => {
+            sent.zip(answered).and_then(|(sent, answered)| {
+                log.earlier_version_of_acknowledgement(offset, sent, answered)
+            })
+        }
+        Some(cause) if cause == causes::SERVED_UNCOMMITTED => of_read(),
         None if there.sent.is_none() && is_replaced() => of_read(),
         // A transaction completes long after its records were acknowledged.
         None if there.sent.is_some_and(|row| ctx.transactions().ended_in(row).is_some())
@@ -125,7 +127,7 @@ fn prove_before(
     let there = seen.get(key, offset, slot);
     let acknowledged = there.sent.filter(|row| ctx.is_ok(*row));
     let name = ctx.key(key);
-    let log = ctx.model.logs.of(&name)?;
+    let log = ctx.cluster.logs.of(&name)?;
     // A transaction that was aborted was told its offsets all the same.
     let row = acknowledged.or(there.polled).or(there.sent)?;
     let place = log.whereabouts(Promised {
@@ -135,7 +137,7 @@ fn prove_before(
         is_acknowledged: Some(row) == there.sent,
     })?;
     let record = Record { placed, name, log, row, promised: place.record };
-    let (fate, instead) = (log.fate(&place, &ctx.model.faults)?, instead(ctx, seen, &record));
+    let (fate, instead) = (log.fate(&place, &ctx.cluster.faults)?, instead(ctx, seen, &record));
     let is_stored = ctx
         .stored_copies(key, slot)
         .event()
@@ -159,10 +161,13 @@ fn prove_before(
     links.extend(instead);
     let mut lost = vec![placed];
     // Whether a record was acknowledged or only served is a matter of each.
-    if let Some(next) = place.successor.filter(|_| cause != cause::SERVED_UNCOMMITTED) {
+    if let Some(next) = place.successor.filter(|_| cause != causes::SERVED_UNCOMMITTED) {
         lost.extend(cut_with(ctx, placed, place.writer, next.time, next.start));
     }
-    let is_deletion = matches!(cause, cause::RETENTION | cause::BEGINNING_DELETED);
+    if cause == causes::TAKEN_FOR_RETRY {
+        lost.extend(rest_of_batch(ctx, placed));
+    }
+    let is_deletion = [causes::RETENTION, causes::BEGINNING_DELETED].contains(&cause);
     let deleted = is_deletion.then(|| log.deleted_with(record.promised)).flatten();
     let deleted =
         deleted.map(|offsets| Reach::offsets(Damage::Missing, *offsets.start(), *offsets.end()));
@@ -176,7 +181,7 @@ fn prove_before(
     };
     // The response that gave the batch an older record's offset is invalid for the same reason.
     let response =
-        (cause == cause::TAKEN_FOR_RETRY).then(|| Reach::offsets(Damage::Other, offset, offset));
+        (cause == causes::TAKEN_FOR_RETRY).then(|| Reach::offsets(Damage::Other, offset, offset));
     let reach = of_records(ctx, lost).chain(deleted).chain(rewritten).chain(response);
     Some(Proof::new(cause, why, record.name, links).reaching(reach))
 }
@@ -278,7 +283,8 @@ pub(super) fn discarded(
     links.push(first_promise(ctx, &record, leader));
     let gone = [vec![placed], cut_with(ctx, placed, leader, discard.time, None)].concat();
     Some(
-        Proof::new(cause::TOPIC_FORGOTTEN, why, record.name, links).reaching(of_records(ctx, gone)),
+        Proof::new(causes::TOPIC_FORGOTTEN, why, record.name, links)
+            .reaching(of_records(ctx, gone)),
     )
 }
 
@@ -372,12 +378,12 @@ fn start_moved(
     let is_legal =
         ctx.beginnings().explain(ctx, key, (slot, Some(offset)), Some(moved.row)).is_some();
     let (cause, remark) = if is_legal {
-        (cause::RETENTION, "as its settings allow")
+        (causes::RETENTION, "as its settings allow")
     } else if ctx.removals().deletion(ctx, key, (slot, Some(offset)), Some(moved.row)).is_some() {
         // A client has asked for that.
         return None;
     } else {
-        (cause::BEGINNING_DELETED, "which its settings do not allow")
+        (causes::BEGINNING_DELETED, "which its settings do not allow")
     };
     let why = format!(
         "Broker {} deleted the start of its log of {name}, including offset {offset}, {remark}.",
@@ -424,7 +430,7 @@ fn diverged(
         text,
     ));
     links.push(elected(ctx, leader, ", with other records there"));
-    Some(Explanation { cause: cause::DIVERGENT_LOG_KEPT, why, links })
+    Some(Explanation { cause: causes::DIVERGENT_LOG_KEPT, why, links })
 }
 
 /// The leader answered with the offset of an older record of the same idempotent producer. That one stayed, and nobody ever read this one.
@@ -461,7 +467,26 @@ fn taken_for_retry(
          it mistook the batch for a retry.",
         writer.node, record.name
     );
-    Some(Explanation { cause: cause::TAKEN_FOR_RETRY, why, links: Vec::new() })
+    Some(Explanation { cause: causes::TAKEN_FOR_RETRY, why, links: Vec::new() })
+}
+
+/// The records of the same producer that were acknowledged at the next offsets, and that nobody received. A response names only the first
+/// offset of a batch, so a batch that is longer than the older one also gets offsets of other producers' records.
+fn rest_of_batch(ctx: &Context<'_>, Placed { key, offset, slot }: Placed) -> Vec<Placed> {
+    let (table, history) = (ctx.index.key(key), ctx.history);
+    let producer =
+        |slot| table.writer(slot).map(|row| history.producer(row).ok_or(history.process(row)));
+    let is_next = |next: &Slot| {
+        producer(*next) == producer(slot)
+            && table.sent_at(*next) < table.writer(slot)
+            && !table.was_polled(*next)
+            && ctx.stored_copies(key, *next).event().is_none()
+    };
+    let at = |offset| {
+        let slot = slots(ctx, key, offset, None).into_iter().find(is_next)?;
+        Some(Placed { key, offset, slot })
+    };
+    (offset..=i64::MAX).skip(1).map_while(at).collect()
 }
 
 /// The first promise: an acknowledgement or a read.
@@ -489,7 +514,7 @@ fn first_promise(ctx: &Context<'_>, record: &Record<'_>, writer: &LeaderEpoch) -
     };
     if let Some(seen) = link.time
         && let Some(killed) =
-            ctx.model.faults.last_during(writer.time, seen, kills).and_then(|fault| fault.start)
+            ctx.cluster.faults.last_during(writer.time, seen, kills).and_then(|fault| fault.start)
     {
         link.text += &format!(
             " The client saw the answer {} after the kill.",

@@ -10,18 +10,20 @@
 use super::case::CaseToExplain;
 use super::chain::did;
 use super::proof::{PossibleCause, Proof};
-use super::rollbacks;
 use super::transactions::{LATE_END, delivery, inits, late_request};
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reach};
+use super::{reads, rollbacks};
+use crate::context::Context;
 use crate::finding::{Link, Step};
-use crate::names::{self, cause};
-use crate::observations::{Init, Op, period};
-use crate::par::locked;
-use perjury_history::{KeyId, Kind, Process};
-use perjury_model::transactions::{Ending, LateRequest, Transaction};
+use crate::names;
+use crate::reach::{Damage, Reach};
+use perjury_model::par::locked;
+use perjury_model::producers::inits::Init;
+use perjury_model::producers::transactions::{Ending, LateRequest, Transaction};
+use perjury_model::records::Slot;
+use perjury_model::rows::{Op, period};
+use perjury_model::values::{KeyId, Kind, Process};
 use perjury_model::{Answer, Period};
+use perjury_report::catalogue::causes;
 
 /// The transaction that a case is about, as far as one topic-partition shows it.
 #[derive(Clone, Copy)]
@@ -102,7 +104,7 @@ impl<'c> Part<'c> {
     fn ending(&self) -> Answer<Ending> {
         let number = |one: &Written| self.ctx.number_of(self.key, one.slot);
         let values = Vec::from_iter(self.records().iter().filter_map(number));
-        self.ctx.model.ending(&self.ctx.key(self.key), self.whole, &values)
+        self.ctx.cluster.ending(&self.ctx.key(self.key), self.whole, &values)
     }
 
     /// Whether its producer never ended it, so that nothing could be refused, and its successor should have had it aborted.
@@ -111,24 +113,27 @@ impl<'c> Part<'c> {
             && self.ctx.transactions().after(self.whole).next().is_none()
     }
 
-    /// Whether nobody received any of its records, although no leader lacked them.
+    /// Whether nobody received any of its records, although no leader lacked them. A marker hides records, but puts no others there.
     fn is_hidden(&self) -> Option<bool> {
         let Written { slot, offset } = *self.records().first()?;
-        let log = self.ctx.model.logs.of(&self.ctx.key(self.key))?;
-        let is_kept = log.lasting_writer_of(offset?, self.whole.began?).is_some()
+        let log = self.ctx.cluster.logs.of(&self.ctx.key(self.key))?;
+        let is_replaced = |one: &Written| one.offset.is_some_and(|offset| !self.is_gap(offset));
+        let is_kept = (log.lasting_writer_of(offset?, self.whole.began?).is_some()
+            && !self.records().iter().any(is_replaced))
             || self.ctx.is_stored(self.key, slot);
         Some(is_kept && !self.received().contains(&true))
     }
 
     /// Whether nobody received any record at its offsets. After a failover that lost it, others would usually be there.
     fn leaves_gaps(&self) -> bool {
+        self.records().into_iter().all(|one| one.offset.is_some_and(|offset| self.is_gap(offset)))
+    }
+
+    fn is_gap(&self, offset: i64) -> bool {
         let table = self.ctx.index.key(self.key);
-        let is_gap = |offset: i64| {
-            super::records::slots(self.ctx, self.key, offset, None)
-                .into_iter()
-                .all(|slot| !table.was_polled(slot))
-        };
-        self.records().into_iter().all(|one| one.offset.is_some_and(is_gap))
+        super::records::slots(self.ctx, self.key, offset, None)
+            .iter()
+            .all(|slot| !table.was_polled(*slot))
     }
 
     /// Whether only a marker of its own can hide it: the next transaction of its producer here was committed and read, or there was none.
@@ -141,6 +146,11 @@ impl<'c> Part<'c> {
                 history.process(later) == self.whole.process && history.kind(later) == Kind::Info
             }),
         }
+    }
+
+    /// Whether, without the log, only its own abort marker explains that nobody received it.
+    fn is_hidden_by_marker(&self) -> bool {
+        self.has_own_marker() && self.late_request().is_none() && !reads::have_skipped(self.ctx)
     }
 
     /// Whether one marker in its midst explains what was received. A marker decides all that was written before it, so the records that
@@ -229,11 +239,11 @@ fn is_about_time(case: &CaseToExplain<'_>) -> bool {
 fn follows_rollback(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> bool {
     // Without the brokers' logs, any failover may have.
     let may_have = |period| {
-        !ctx.model.logs.has_replica_logs()
-            && ctx.model.any_failover(case.partition, period).is_some()
+        !ctx.cluster.logs.has_replica_logs()
+            && ctx.cluster.any_failover(case.partition, period).is_some()
     };
     case.period.is_some_and(|period| {
-        ctx.model.rollback(case.partition, period).is_some() || may_have(period)
+        ctx.cluster.rollback(case.partition, period).is_some() || may_have(period)
     }) || rollbacks::during(ctx, case).is_some()
 }
 
@@ -265,10 +275,10 @@ pub(super) fn prove<'c>(ctx: &'c Context<'c>, case: &CaseToExplain<'_>) -> Optio
         let why = format!(
             "{leader} did not tell read_committed consumers of {key} which transactions had been aborted."
         );
-        (cause::ABORTED_RECORDS_SERVED, why, vec![own.reach()])
+        (causes::ABORTED_RECORDS_SERVED, why, vec![own.reach()])
     } else if let Some(link) = late.clone().filter(|_| own.has_unasked_marker(case)) {
         chain.push(link);
-        (cause::LATE_END_OF_TRANSACTION, LATE_END.to_owned(), vec![own.reach()])
+        (causes::LATE_END_OF_TRANSACTION, LATE_END.to_owned(), vec![own.reach()])
     } else if own.damage == Damage::Exposed
         && (ending.is_some() || late.is_none())
         && own.was_open(case) == Some(true)
@@ -276,17 +286,17 @@ pub(super) fn prove<'c>(ctx: &'c Context<'c>, case: &CaseToExplain<'_>) -> Optio
         let why = format!(
             "{leader} gave read_committed consumers records of {key} while their transactions were open."
         );
-        (cause::OPEN_TRANSACTION_SERVED, why, own.reach_while_open())
+        (causes::OPEN_TRANSACTION_SERVED, why, own.reach_while_open())
     } else if anomaly == names::TORN_TRANSACTION
         && is_aborted_in_log
         && own.is_hidden()?
-        && (ending.is_some() || (own.has_own_marker() && own.late_request().is_none()))
+        && (ending.is_some() || own.is_hidden_by_marker())
         && !has_new_coordinator(ctx, own.whole)
     {
         let why = format!(
             "A transaction was committed on some partitions but aborted on {key}: consumers received only a part of it."
         );
-        (cause::MARKERS_DIFFER, why, vec![own.reach()])
+        (causes::MARKERS_DIFFER, why, vec![own.reach()])
     } else {
         return None;
     };
@@ -295,10 +305,10 @@ pub(super) fn prove<'c>(ctx: &'c Context<'c>, case: &CaseToExplain<'_>) -> Optio
 
 /// Whether a transaction coordinator changed while this transaction ran or shortly before. Two coordinators may each have written a marker.
 fn has_new_coordinator(ctx: &Context<'_>, own: &Transaction) -> bool {
-    let from = own
-        .began
-        .map_or(i64::MIN, |began| began.saturating_sub(perjury_model::leaders::ELECTION_DELAY_NS));
-    ctx.model
+    let from = own.began.map_or(i64::MIN, |began| {
+        began.saturating_sub(perjury_model::brokers::leaders::ELECTION_DELAY_NS)
+    });
+    ctx.cluster
         .logs
         .coordinator_change(rollbacks::TRANSACTIONS, from, own.ended.unwrap_or(i64::MAX))
         .is_some()
@@ -332,7 +342,7 @@ pub(super) fn possible_causes<'c>(
     // Without the log, such a commit shows only as records that were read too early, or that stayed although they were aborted.
     let has_unseen_commit = ending.is_none()
         && (is_early || (is_aborted && stayed))
-        && ctx.transactions().may_have_unseen_commit(ctx.model, own.whole);
+        && ctx.transactions().may_have_unseen_commit(ctx.cluster, own.whole);
     let is_late = match ending {
         // The records after such a marker are in no transaction, and get whichever marker comes next.
         Some(ending) => ending.is_unasked || (has_late_request && lacks_marker),
@@ -345,16 +355,16 @@ pub(super) fn possible_causes<'c>(
         && !(is_aborted && stayed)
         && (ending.is_none() || own.was_open(case) != Some(false) || is_aborted);
     let all = [
-        possible(cause::LATE_END_OF_TRANSACTION, is_late),
-        possible(cause::ABORTED_RECORDS_SERVED, is_aborted && stayed && is_aborted_in_log),
+        possible(causes::LATE_END_OF_TRANSACTION, is_late),
+        possible(causes::ABORTED_RECORDS_SERVED, is_aborted && stayed && is_aborted_in_log),
         // The markers of a producer that was not fenced end the transactions of its successor, just as late requests do.
-        possible(cause::OLD_PRODUCER_ACCEPTED, is_unfenced).map(PossibleCause::undermining),
-        possible(cause::MARKERS_DIFFER, is_hidden && is_aborted_in_log),
+        possible(causes::OLD_PRODUCER_ACCEPTED, is_unfenced).map(PossibleCause::undermining),
+        possible(causes::MARKERS_DIFFER, is_hidden && is_aborted_in_log),
         // Without the log, a missing marker looks like a consumer that was not told of an abort.
-        possible(cause::MARKER_MISSING, lacks_marker)
+        possible(causes::MARKER_MISSING, lacks_marker)
             .map(|one| one.undermining_if(ending.is_none() && is_aborted)),
         may_be_open.then(|| {
-            PossibleCause::new(cause::OPEN_TRANSACTION_SERVED).reaching(own.reach_while_open())
+            PossibleCause::new(causes::OPEN_TRANSACTION_SERVED).reaching(own.reach_while_open())
         }),
     ];
     Some(all.into_iter().flatten().collect())
@@ -368,7 +378,7 @@ pub(super) fn possibly_unfenced(
     let record = case.record?;
     let row = ctx.index.key(record.key).writer(record.slot).filter(|row| shares_id(ctx, *row))?;
     let reach = Reach::Transaction { damage: Damage::Misplaced, writer: row };
-    Some(PossibleCause::new(cause::OLD_PRODUCER_ACCEPTED).reaching([reach]).undermining())
+    Some(PossibleCause::new(causes::OLD_PRODUCER_ACCEPTED).reaching([reach]).undermining())
 }
 
 /// The write of a producer that was replaced is its own proof, unless a coordinator may not have known one of the two producers: it lost
@@ -381,11 +391,11 @@ pub(super) fn not_fenced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
     };
     let since = inits(ctx, row).iter().rfind(is_own).map_or(row, |init| init.invoked);
     let Period { from, to } = period(ctx.history, since, row);
-    if ctx.model.logs.has_returning_coordinator(rollbacks::TRANSACTIONS, from, to) {
+    if ctx.cluster.logs.has_returning_coordinator(rollbacks::TRANSACTIONS, from, to) {
         return None;
     }
     let (key, chain) = (case.partition.to_owned(), case.steps_with_record(ctx));
-    let proof = Proof::new(cause::OLD_PRODUCER_ACCEPTED, why.to_owned(), key, chain);
+    let proof = Proof::new(causes::OLD_PRODUCER_ACCEPTED, why.to_owned(), key, chain);
     Some(proof.reaching(Damage::ALL.map(|damage| Reach::Transaction { damage, writer: row })))
 }
 
@@ -393,7 +403,7 @@ pub(super) fn not_fenced(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
 pub(super) fn possibly_not_fenced(case: &CaseToExplain<'_>) -> Option<PossibleCause> {
     let row = case.breach?;
     let reach = Damage::ALL.map(|damage| Reach::Transaction { damage, writer: row });
-    Some(PossibleCause::new(cause::OLD_PRODUCER_ACCEPTED).reaching(reach).undermining())
+    Some(PossibleCause::new(causes::OLD_PRODUCER_ACCEPTED).reaching(reach).undermining())
 }
 
 /// A transaction that stays open in a topic-partition is its own proof, unless a replica may have had its marker and lost it.
@@ -402,9 +412,9 @@ pub(super) fn missing(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pro
     let since_its_start = Period { from: i64::MIN, to: case.period?.to };
     let was_cut = case.log(ctx).zip(case.offset).is_some_and(|(log, offset)| {
         log.lost_records(offset, since_its_start)
-            || ctx.model.rollback(key, since_its_start).is_some()
+            || ctx.cluster.rollback(key, since_its_start).is_some()
     });
-    let has_forgotten = ctx.model.coordinator_truncated(rollbacks::TRANSACTIONS, since_its_start);
+    let has_forgotten = ctx.cluster.coordinator_truncated(rollbacks::TRANSACTIONS, since_its_start);
     if key.is_empty() || was_cut || has_forgotten || rollbacks::during(ctx, case).is_some() {
         return None;
     }
@@ -412,7 +422,7 @@ pub(super) fn missing(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pro
         "A transaction ended, but {key} never got its marker: there it stays open, and holds back read_committed consumers, until \
          another transaction of its producer ends."
     );
-    Some(Proof::new(cause::MARKER_MISSING, why, key.to_owned(), case.steps_with_record(ctx)))
+    Some(Proof::new(causes::MARKER_MISSING, why, key.to_owned(), case.steps_with_record(ctx)))
 }
 
 /// The consumer that read past the case's record.

@@ -4,13 +4,15 @@ use super::case::CaseToExplain;
 use super::chain::{self, did};
 use super::proof::{PossibleCause, Proof};
 use super::rollbacks;
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::{Link, Step};
-use crate::names::cause;
-use crate::observations::{Committed, Init, Op, asked_offsets};
-use perjury_history::Kind;
-use perjury_model::transactions::{LateRequest, OpenUntil, Transaction};
+use crate::reach::{Damage, Reach};
+use perjury_model::consumers::observed::Committed;
+use perjury_model::producers::inits::Init;
+use perjury_model::producers::transactions::{LateRequest, OpenUntil, Transaction};
+use perjury_model::rows::{Op, asked_offsets};
+use perjury_model::values::Kind;
+use perjury_report::catalogue::causes;
 
 pub(super) const LATE_END: &str = "An EndTxn request arrived late, after its own transaction had ended. The coordinator applied it \
                         to the producer's next transaction.";
@@ -23,7 +25,7 @@ pub(super) fn late_request(
 ) -> Option<LateRequest> {
     let row = open_until(ctx, own.row);
     let until = OpenUntil { row, time: ctx.history.time(row) };
-    ctx.transactions().late_request(ctx.model, own, is_commit, until).event()
+    ctx.transactions().late_request(ctx.cluster, own, is_commit, until).event()
 }
 
 /// The case is an offset that only an aborted transaction had tried to commit.
@@ -34,7 +36,7 @@ pub(super) fn possible_late_commit(
     let own = ctx.transactions().ended_in(aborted_commit(ctx, case)?)?;
     // A late commit makes the offsets of the transaction count, just as a coordinator does that ignores aborts.
     (own.was_refused || late_request(ctx, own, true).is_some())
-        .then(|| PossibleCause::new(cause::LATE_END_OF_TRANSACTION).undermining())
+        .then(|| PossibleCause::new(causes::LATE_END_OF_TRANSACTION).undermining())
 }
 
 /// The failed operation among those of the case that asked to commit its offset.
@@ -50,7 +52,7 @@ pub(super) fn aborted_commit(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Opt
 /// All who took the transactional id of the operation in this row.
 pub(super) fn inits<'c>(ctx: &'c Context<'_>, row: usize) -> &'c [Init] {
     let id = ctx.history.settings(row).transactional_id;
-    id.and_then(|id| ctx.observed().inits.get(id)).map_or(&[], Vec::as_slice)
+    id.and_then(|id| ctx.inits.get(id)).map_or(&[], Vec::as_slice)
 }
 
 /// The row until which a transaction may have been open. If its producer gave up on it, that is when the next one took over.
@@ -79,7 +81,7 @@ pub(super) fn late_offsets(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Optio
     let (group, key) = (case.group?, case.partition.to_owned());
     let commits = ctx.observed().commits.get(&(group.to_owned(), key.clone()))?;
     let ended = commits.iter().filter_map(|commit| ctx.history.pair(commit.invoked)).max()?;
-    let mut late = ctx.model.faults.delaying(API);
+    let mut late = ctx.cluster.faults.delaying(API);
     let fault = late.find(|fault| fault.row < ended && Some(ended) < fault.released_in)?;
     let mut chain = case.steps(ctx);
     let done =
@@ -92,7 +94,7 @@ pub(super) fn late_offsets(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Optio
         "The coordinator of group {group} accepted a {API} that arrived after its transaction had ended. No marker follows it, so \
          read_committed consumers of the group cannot start."
     );
-    Some(Proof::new(cause::LATE_OFFSET_COMMIT, why, key, chain))
+    Some(Proof::new(causes::LATE_OFFSET_COMMIT, why, key, chain))
 }
 
 /// Proves that a transaction hangs on records that arrived after its abort: it begins beyond all that had been acknowledged by then.
@@ -111,7 +113,7 @@ pub(super) fn late_write(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
     }
     let passed = rows().find(|row| wrote(*row, &|at| at > Some(offset))).unwrap_or(usize::MAX);
     let fault = ctx
-        .model
+        .cluster
         .faults
         .delaying(API)
         .rfind(|fault| fault.released_in.is_some_and(|row| row < passed))?;
@@ -129,7 +131,7 @@ pub(super) fn late_write(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<
         "The leader of {name} accepted a {API} request that arrived after its transaction had been aborted. No marker follows it, so \
          read_committed consumers cannot read past it."
     );
-    Some(Proof::new(cause::LATE_WRITE_ACCEPTED, why, name.to_owned(), chain))
+    Some(Proof::new(causes::LATE_WRITE_ACCEPTED, why, name.to_owned(), chain))
 }
 
 /// Proves that the delayed offsets of an earlier transaction joined the case's first one, and replaced its own.
@@ -139,7 +141,7 @@ pub(super) fn offsets_overwritten(ctx: &Context<'_>, case: &CaseToExplain<'_>) -
     let row = case.promise.filter(|row| ctx.is_ok(*row))?;
     let position = |row: usize| asked_offsets(ctx.history, row)?.of(&key);
     let (own, invoked) = (position(row)?, ctx.invoked(row)?);
-    let mut late = ctx.model.faults.delaying(API);
+    let mut late = ctx.cluster.faults.delaying(API);
     let fault =
         late.find(|fault| Some(invoked) < fault.healed_in && fault.released_in < Some(row))?;
     let answer = ctx.observed().committed.iter().find(|one| one.at.1 == key && one.row > row)?;
@@ -154,7 +156,7 @@ pub(super) fn offsets_overwritten(ctx: &Context<'_>, case: &CaseToExplain<'_>) -
         "A late {API} request joined its producer's next transaction, and replaced offset {own} of {key} with {older}: the next \
          consumer processed the records in between again."
     );
-    Some(Proof::new(cause::LATE_OFFSETS_OVERWROTE, why, key, chain).reaching([Reach::offsets(
+    Some(Proof::new(causes::LATE_OFFSETS_OVERWROTE, why, key, chain).reaching([Reach::offsets(
         Damage::Other,
         older,
         older,
@@ -197,7 +199,7 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Optio
     let late = ctx.transactions().ended_in(aborted).and_then(|own| late_request(ctx, own, true));
     if let Some(LateRequest::Delivered(row)) = late {
         chain.push(delivery(ctx, row, "EndTxn"));
-        return Some(Proof::new(cause::LATE_END_OF_TRANSACTION, LATE_END.to_owned(), key, chain));
+        return Some(Proof::new(causes::LATE_END_OF_TRANSACTION, LATE_END.to_owned(), key, chain));
     }
     // A log that was rolled back may have lost the abort marker.
     if rollbacks::during(ctx, case).is_some() {
@@ -207,5 +209,5 @@ pub(super) fn offsets_kept(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Optio
         "The coordinator kept offset {to} of {key} as committed although its transaction was aborted: the next consumer resumed after \
          records that nobody had processed."
     );
-    Some(Proof::new(cause::ABORTED_POSITION_KEPT, why, key, chain))
+    Some(Proof::new(causes::ABORTED_POSITION_KEPT, why, key, chain))
 }

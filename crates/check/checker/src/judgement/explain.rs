@@ -1,16 +1,17 @@
 //! The headline: how much, where, why, and against which promise.
 
 use super::answer::Allowances;
+use crate::catalogue::causes::{self, Cause};
 use crate::catalogue::{Entry, Rules, clients};
 use crate::ledger::Fates;
 use crate::names;
-use crate::observations::FaultTimeline;
 use crate::phrases::{
     broken_clause, configuration, counted, counted_together, is_about_loss, lost, place, proved,
     qualified, told, unknown_headline,
 };
 use crate::report::{Report, Verdict};
 use crate::words;
+use perjury_model::rows::FaultTimeline;
 use perjury_report::harm::{self, Harm, Part};
 use perjury_report::tested::TESTED;
 
@@ -79,11 +80,9 @@ impl SummaryWriter<'_> {
                 None => qualified(&what, &place(report, entry, anomaly)),
             },
         };
-        let what = match finding
-            .at_fault
-            .as_ref()
-            .filter(|_| finding.cause.as_deref().and_then(clients::cause).is_some())
-        {
+        let what = match finding.at_fault.as_ref().filter(|_| {
+            finding.cause.as_deref().and_then(causes::named).and_then(Cause::difference).is_some()
+        }) {
             Some(at_fault) => what.replacen(clients::THE_CLIENT, &at_fault.library, 1),
             None => what,
         };
@@ -128,7 +127,7 @@ impl SummaryWriter<'_> {
     }
 
     fn valid_headline(&self, report: &Report) -> String {
-        let mut parts = vec!["VALID".to_owned()];
+        let mut parts = vec![report.verdict_in_words().to_uppercase()];
         if let Some(note) = self.rules.note() {
             let note = note.trim_start_matches("As requested, ").trim_end_matches('.');
             parts.push(note.to_owned());

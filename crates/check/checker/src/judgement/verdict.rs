@@ -5,16 +5,17 @@ use super::explain::SummaryWriter;
 use super::judge::{self, Judgements};
 use super::judged::Judged;
 use super::{answer, open, values};
-use crate::catalogue;
-use crate::facts::Context;
-use crate::facts::excuse::Need;
-use crate::facts::executions::Unsearched;
-use crate::facts::recovery;
+use crate::context::Context;
+use crate::options::Model;
 use crate::report::{Judgement, Report, RuleReport, Verdict};
 use crate::rules::cycles::Cycles;
 use crate::rules::impossible_answer;
-use crate::{names, words};
+use crate::sentences::stalls;
+use crate::{catalogue, names, words};
 use perjury_history::KeyId;
+use perjury_model::excuses::excuse::Need;
+use perjury_model::executions::search::Unsearched;
+use perjury_report::promise::Results;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The anomalies that the report will have, the verdict of each analysis, and what keeps the history from being valid.
@@ -67,13 +68,12 @@ impl<'c> Outcome<'c> {
         values::note_repeated(ctx, coverage);
         if ctx.history.has_deliveries()
             && let Some((told, open)) =
-                coverage.guarded("share-group", || crate::facts::sharing::account(ctx))
+                coverage.guarded("share-group", || crate::sentences::share_groups::account(ctx))
         {
             coverage.notes.insert(0, told);
             open.into_iter().for_each(|why| coverage.reason(names::FINAL_READ_INCOMPLETE, why));
         }
-        let stalled =
-            coverage.guarded("recovery", || recovery::open_question(ctx, hangs)).flatten();
+        let stalled = coverage.guarded("recovery", || stalls::open_question(ctx, hangs)).flatten();
         let unread = coverage.guarded("final-reads", || coverage::whole_reads(ctx)).flatten();
         unread.into_iter().for_each(|why| coverage.reason(names::FINAL_READ_INCOMPLETE, why));
         stalled.into_iter().for_each(|why| coverage.reason("recovery-not-shown", why));
@@ -169,23 +169,32 @@ impl<'c> Outcome<'c> {
             ids.extend(all.iter().filter(|(own, _)| *own == why).map(|(_, id)| *id));
             let names = Vec::from_iter(ids.into_iter().map(|id| ctx.key(id)));
             let note = format!("Only the rules checked {}: {text}.", words::list_some(&names, 8));
+            if !names.is_empty() && why != Unsearched::Unspecified {
+                let why = "The search for an execution of Kafka left a topic-partition undecided.";
+                self.coverage.undecided(impossible_answer::RULE.entry.name, why);
+            }
             self.coverage.notes.extend((!names.is_empty()).then_some(note));
         }
     }
 }
 
-/// Draws the conclusion and writes headline and story.
+/// Draws the conclusion and writes headline and story. `unbroken` is what `results::unbroken` says of a Kafka history.
 pub(crate) fn conclude(
     mut report: Report,
     gate: CoverageCheck,
+    unbroken: &Results,
     writer: &SummaryWriter<'_>,
 ) -> Report {
     report.coverage = gate.coverage;
     report.notes.extend(gate.notes);
     report.reasons = gate.reasons.iter().map(|r| r.code.clone()).collect();
     report.reason_details = gate.reasons;
-    let missing = if report.reasons.is_empty() { Verdict::Valid } else { Verdict::Unknown };
-    report.verdict = report.analyses.values().fold(missing, |all, one| all.and(*one));
+    if report.model == Model::Kafka.as_str() {
+        report.conclude(unbroken, writer.rules);
+    } else {
+        let missing = if report.reasons.is_empty() { Verdict::Valid } else { Verdict::Unknown };
+        report.verdict = report.analyses.values().fold(missing, |all, one| all.and(*one));
+    }
     report.worst_first = report.by_severity().into_iter().map(|(n, _)| n.to_owned()).collect();
     mark_harmless(&mut report);
     report.answer = answer::write(&report, writer.outage.clone(), writer.allowances);

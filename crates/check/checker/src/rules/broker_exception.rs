@@ -5,16 +5,15 @@
 //! From the stack traces in the history (see `perjury_model::brokers`). Each class and place is a finding of its own.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
 };
 use crate::catalogue::brokers;
-use crate::facts::Context;
-use perjury_model::brokers::Exception;
+use crate::context::Context;
+use perjury_model::brokers::processes::Exception;
 use std::collections::BTreeSet;
 
 pub(crate) const RULE: Rule = Rule {
     entry: &brokers::BROKER_EXCEPTION,
-    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -22,14 +21,12 @@ pub(crate) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (mut tally, mut seen) = (Tally::new(), BTreeSet::new());
-    for one in ctx.model.brokers.exceptions() {
+    for one in ctx.cluster.brokers.exceptions() {
         let is_repeated = !seen.insert(signature(one));
         tally.add(Case::new(one.row, None, &[one.row]).weight(is_repeated.into()), one);
     }

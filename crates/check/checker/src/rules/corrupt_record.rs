@@ -9,19 +9,18 @@
 
 use super::description::SENT_TO;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::observations::{Field, RecordKey, reads_count};
-use perjury_history::{KeyId, RecordsRef};
+use crate::context::Context;
+use perjury_model::records::Slot;
+use perjury_model::rows::{Field, RecordKey};
+use perjury_model::values::{KeyId, RecordsRef};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::CORRUPT_RECORD,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Values],
     clock: Clock::None,
@@ -29,8 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Corruption],
-    is_exercised: |_| true,
     definite: Some(&[Definite::OwnValue]),
 };
 
@@ -40,7 +37,7 @@ type Details<'a> = (usize, KeyId, Slot, Option<i64>, &'a str);
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
     if ctx.history.record_metas().any(|meta| meta.corrupt.is_some()) {
-        for i in ctx.index.data_completions().filter(|i| reads_count(ctx.history.f(*i))) {
+        for i in ctx.index.data_completions().filter(|i| ctx.history.op(*i).reads()) {
             ctx.history.polled(i).for_each(|group| look(ctx, i, group, &mut tally));
         }
     }

@@ -13,27 +13,21 @@
 //!
 //! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
 
+use super::dependencies;
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Rule,
-    Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::{self, Clause, Entry};
-use crate::facts::Context;
-use crate::facts::dependencies;
-use crate::facts::suspicions::edges::Doubts;
+use crate::context::Context;
 use crate::names;
 use crate::options::Contract;
 use perjury_linear::Budget;
+use perjury_model::records::Doubts;
 use std::collections::BTreeMap;
 
 pub(super) fn rule(entry: &'static Entry) -> Rule {
     Rule {
         entry,
-        promises: if entry.clause == Clause::RealTimeOrder {
-            &[Promise::Order]
-        } else {
-            &[Promise::Isolation]
-        },
         // The cases of all classes come from `search`, which needs a budget.
         detect: |_| Cases::default(),
         premises: match entry.clause {
@@ -50,8 +44,6 @@ pub(super) fn rule(entry: &'static Entry) -> Rule {
         applies_to: |_| true,
         confirmation: Confirmation::None,
         damage: Damage::Other,
-        provers: &[],
-        is_exercised: |_| true,
         definite: None,
     }
 }

@@ -6,18 +6,15 @@
 //! before it (KIP-101). And an epoch has one leader, which writes each offset once. A case is a pair of batches that breaks either rule,
 //! once for each offset. Dumps that have no batch in common may be of two topics with one name, and are not compared.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
-use crate::facts::Context;
-use crate::observations::Dump;
-use perjury_history::printed::Batch;
+use crate::context::Context;
+use perjury_model::rows::Dump;
+use perjury_model::values::printed::Batch;
 use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::DIVERGED_REPLICAS,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -25,10 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |has| {
-        has.history.printed.dumps.array_windows().any(|[one, other]| one[0].1.key == other[0].1.key)
-    },
     definite: None,
 };
 

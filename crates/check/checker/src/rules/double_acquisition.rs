@@ -3,19 +3,17 @@
 //!
 //! # How it is found
 //! By the states of each record (`perjury_spec::share`): one case for each delivery that returns before the member with the previous one
-//! has begun to acknowledge it, and so soon that neither a lock nor a request can have timed out.
+//! has begun to acknowledge it, if no lock can have expired: it came too soon for that, or it has the same count, or the broker confirmed
+//! that one member still held the record after the other had settled it.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
-use crate::facts::Context;
-use crate::facts::sharing::{self, Shared};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
+use crate::context::Context;
+use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
 use perjury_spec::share::Breach;
 
 pub(super) const RULE: Rule = Rule {
     entry: &share::DOUBLE_ACQUISITION,
-    promises: &[Promise::ShareDelivery],
     detect,
     premises: &[Premise::Polls, Premise::Logs],
     clock: Clock::None,
@@ -23,14 +21,12 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |has| has.has_share_poll(),
     definite: None,
 };
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
-    for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
+    for (Shared { key, offset, sent, .. }, breach, excuse) in share_groups::breaches(ctx) {
         let Breach::HeldTwice(first, second) = breach else { continue };
         let rows = [sent, first.row, second.row];
         tally.add(

@@ -9,20 +9,16 @@
 //! is when the group reassigns its partitions. So a second kind of case, one for each such assignment, is a poll by the former owner that
 //! was invoked more than 3 s after the assignment and returned records, with no revocation before it.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::expiry::was_removed;
-use crate::observations::{Op, Recorder, moves, unsettles};
-use perjury_model::groups::Assignment;
+use crate::context::Context;
+use perjury_model::consumers::expiry::was_removed;
+use perjury_model::consumers::ownership::Assignment;
+use perjury_model::rows::{Op, Recorder, moves, unsettles};
 use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::DOUBLE_OWNERSHIP,
-    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::None,
@@ -30,10 +26,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Rebalance, Prover::CoordinatorLog],
-    is_exercised: |has| {
-        has.observed.ownership.assignments().iter().any(|one| one.generation.is_some())
-    },
     definite: None,
 };
 

@@ -5,21 +5,18 @@
 //! Follows each producer through each dump; one case for each offset at which such a batch begins. Sequence numbers wrap after 2³¹ − 1.
 //! A broker that has forgotten a producer accepts any sequence number, and it forgets one by the timestamp of its last batch.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
-use crate::facts::Context;
-use crate::facts::excuse::Excuse;
-use crate::facts::suspicions::writes::repetition;
-use perjury_history::Claim;
-use perjury_history::printed::Batch;
+use crate::context::Context;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::excuses::writes::repetition;
+use perjury_model::values::Claim;
+use perjury_model::values::printed::Batch;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::DUPLICATE_SEQUENCE,
-    promises: &[Promise::NoDuplicates],
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -27,8 +24,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |has| has.has_batch(|batch| batch.producer.is_some()),
     definite: None,
 };
 

@@ -15,25 +15,23 @@
 //! successful transaction with a record at a lower offset was invoked is a case; one for each such transaction and key.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Sign, Slot};
-use crate::facts::risks::Rows;
-use crate::facts::scope::Scope;
-use crate::facts::suspicions::ends::former_leader;
-use crate::observations::{Field, LAST_STABLE};
-use perjury_history::{Acks, IsolationLevel, KeyId, Process};
+use crate::context::Context;
+use perjury_model::cold::Order;
+use perjury_model::logs::scope::Scope;
+use perjury_model::logs::short_logs::former_leader;
+use perjury_model::records::{KeyIndex, Sign, Slot};
+use perjury_model::rows::{Field, LAST_STABLE};
+use perjury_model::settings::risks::Rows;
+use perjury_model::values::{Acks, IsolationLevel, KeyId, Process};
 use rustc_hash::FxHashMap;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::EARLY_READ,
-    promises: &[Promise::Isolation, Promise::Durability],
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::Operations,
@@ -41,8 +39,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Markers, Prover::Rollback, Prover::CoordinatorLog],
-    is_exercised: |_| true,
     definite: None,
 };
 
@@ -150,7 +146,7 @@ fn behind_open(reads: &Reads<'_>, id: KeyId, key: &KeyIndex, tally: &mut Tally<D
 /// Values that were read at or above a last stable offset that was reported afterwards; the first for each answer.
 fn above_stable(reads: &Reads<'_>, tally: &mut Tally<Details>) {
     let ctx = reads.ctx;
-    let mut asked: Vec<_> = ctx.observed().ends.iter().collect();
+    let mut asked: Vec<_> = ctx.ends.iter().collect();
     asked.order_by_key(|e| e.invoked);
     let mut reached: BTreeMap<KeyId, Reached> = BTreeMap::new();
     for ends in asked {

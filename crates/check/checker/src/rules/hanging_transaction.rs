@@ -16,27 +16,26 @@
 //! In a dump, a case is a transaction without a marker after which the timestamps of other producers' batches advanced by as much.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover, Rule,
-    Since, Tally, Unit, digest,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally, Unit,
+    digest,
 };
 use crate::catalogue::transactions;
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::excuse::Need;
-use crate::facts::risks::Rows;
-use crate::facts::scope::Scope;
-use crate::observations::{Committed, Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
+use crate::context::Context;
 use crate::words::duration;
-use perjury_history::Claim;
-use perjury_history::printed::Batch;
 use perjury_model::Period;
+use perjury_model::cold::Order;
+use perjury_model::consumers::observed::Committed;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::{Excuse, Need};
+use perjury_model::logs::scope::Scope;
+use perjury_model::rows::{Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
+use perjury_model::settings::risks::Rows;
+use perjury_model::values::Claim;
+use perjury_model::values::printed::Batch;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::HANGING_TRANSACTION,
-    promises: &[Promise::AtomicTransactions],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -44,12 +43,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Hanging, Prover::Rollback, Prover::CoordinatorLog],
-    is_exercised: |has| {
-        !has.observed.ends.is_empty()
-            || !has.observed.unstable.is_empty()
-            || has.has_batch(|batch| batch.transactional)
-    },
     definite: None,
 };
 
@@ -157,7 +150,8 @@ fn hindrance(ctx: &Context<'_>, key: &str, seen: usize, limit: i64) -> Option<Ex
         return None;
     }
     let from = ctx.history.time(seen)?;
-    let failover = ctx.model.any_failover(key, Period { from, to: from.saturating_add(limit) })?;
+    let failover =
+        ctx.cluster.any_failover(key, Period { from, to: from.saturating_add(limit) })?;
     Some(Excuse::unspecified(FAULT, Event::Failover(failover)))
 }
 
@@ -166,7 +160,7 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
     let declared = ctx.promises.budgets.transaction_ms;
     let limit = limit(declared.unwrap_or(TIMEOUT_MS));
-    for ends in &ctx.observed().ends {
+    for ends in &ctx.ends {
         let stable = ends.figures[LAST_STABLE];
         let open = stable.is_some() && stable < ends.figures[HIGH_WATERMARK];
         let before = since.get(ends.key.as_str()).filter(|(e, _)| e.figures[LAST_STABLE] == stable);

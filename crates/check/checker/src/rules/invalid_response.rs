@@ -4,18 +4,14 @@
 //! # How it is found
 //! The proxy checks each response, and records the invalid ones. `observations::witness` sets aside those that a fault explains.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since,
-    Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::brokers;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::words;
-use perjury_history::responses::{Defect, InvalidResponse};
+use perjury_model::values::responses::{Defect, InvalidResponse};
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::INVALID_RESPONSE,
-    promises: &[Promise::ValidResponses],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -23,8 +19,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Response],
-    is_exercised: |has| has.around.witnessed.has_checked_responses,
     definite: None,
 };
 

@@ -6,26 +6,21 @@
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since,
-    Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::fates::{Damaged, Proof};
-use crate::facts::index::Slot;
-use crate::facts::losses::wrote_all;
-use crate::facts::premises::OF_LOSS;
-use crate::facts::retention::{Beginning, Shown};
-use crate::facts::scope::Reach;
-use crate::observations::seeks;
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_model::fates::ledger::Damaged;
+use perjury_model::fates::losses::wrote_all;
+use perjury_model::fates::reads::Proof;
+use perjury_model::logs::scope::Reach;
+use perjury_model::logs::starts::{Beginning, Shown};
+use perjury_model::records::{OF_LOSS, Slot};
+use perjury_model::values::KeyId;
 use rustc_hash::FxHashSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_HEAD,
-    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -33,11 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Fetch],
-    is_exercised: |has| {
-        has.observed.ends.iter().any(|ends| ends.beginning.is_some())
-            || (0..has.history.len()).any(|row| seeks(has.history, row))
-    },
     definite: None,
 };
 

@@ -7,22 +7,20 @@
 //! durable.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover,
-    Rule, Since, Tally, Unit, digest,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
+    Unit, digest,
 };
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::index::Slot;
-use crate::facts::last_values::LostLastValue;
-use crate::facts::premises::OF_LOSS;
-use crate::facts::scope::Reach;
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_model::fates::last_values::LostLastValue;
+use perjury_model::logs::scope::Reach;
+use perjury_model::records::{OF_LOSS, Slot};
+use perjury_model::values::KeyId;
 use rustc_hash::FxHashMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_LAST_VALUE,
-    promises: &[Promise::Compaction],
     detect,
     premises: OF_LOSS,
     clock: Clock::With(|ctx, _| ctx.around.final_read.iter().map(|read| read.begin).collect()),
@@ -30,8 +28,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Missing,
-    provers: &[Prover::DiscardedTopic, Prover::Compaction, Prover::Failover, Prover::Fetch],
-    is_exercised: |has| has.config.compacted == Some(true),
     definite: None,
 };
 

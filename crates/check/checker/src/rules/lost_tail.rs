@@ -14,21 +14,17 @@
 //!
 //! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
 
-use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since,
-    Tally,
-};
+use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::fates::{Damaged, KeyFates, Proof};
-use crate::facts::index::Slot;
-use crate::facts::premises::OF_LOSS;
-use crate::facts::scope::Reach;
-use perjury_history::KeyId;
+use crate::context::Context;
+use perjury_model::fates::ledger::{Damaged, KeyFates};
+use perjury_model::fates::reads::Proof;
+use perjury_model::logs::scope::Reach;
+use perjury_model::records::{OF_LOSS, Slot};
+use perjury_model::values::KeyId;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_TAIL,
-    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -36,8 +32,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::DiscardedTopic, Prover::Failover, Prover::Markers, Prover::Fetch],
-    is_exercised: |_| true,
     definite: None,
 };
 

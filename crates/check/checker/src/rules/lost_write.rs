@@ -18,21 +18,18 @@
 //! operation or the operation is a transaction, and if no other operation sent the same value.
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Promise, Prover,
-    Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Rule, Since, Tally,
 };
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Slot};
-use crate::facts::losses::{Lost, bound, excuse};
-use crate::facts::premises::OF_LOSS;
-use crate::facts::scope::Reach;
+use crate::context::Context;
 use crate::words::capital;
+use perjury_model::fates::losses::{Lost, bound, excuse};
+use perjury_model::logs::scope::Reach;
+use perjury_model::records::{KeyIndex, OF_LOSS, Slot};
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::LOST_WRITE,
-    promises: &[Promise::Durability],
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
@@ -40,14 +37,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[
-        Prover::DiscardedTopic,
-        Prover::Failover,
-        Prover::Markers,
-        Prover::Batch,
-        Prover::Fetch,
-    ],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -17,6 +17,7 @@ mod control_record_read;
 mod corrupt_record;
 pub(crate) mod cycles;
 mod deleted_record_read;
+pub(crate) mod dependencies;
 pub(crate) mod description;
 mod descriptor;
 mod diverged_replicas;
@@ -82,24 +83,21 @@ mod unseen;
 mod wrong_acknowledged_offset;
 mod wrong_offset_for_time;
 mod zombie_commit;
-mod zombie_write;
+pub(crate) mod zombie_write;
 
 pub(crate) use about::Unit;
-pub(crate) use descriptor::{Clock, Confirmation, Contents, Definite, Prover, Rule};
+pub(crate) use descriptor::{Clock, Confirmation, Definite, Rule};
 
 use self::about::{About, digest};
-
 use self::cases::Case;
 use self::description::{Description, Particulars};
 use self::kept::{Cases, Tally};
-
-use crate::facts::Context;
-use crate::facts::premises::Premise;
-use crate::facts::reach::Damage;
-use crate::facts::scope::Since;
-use crate::observations::Field;
-use perjury_history::KeyId;
-use perjury_report::promise::Promise;
+use crate::context::Context;
+use crate::reach::Damage;
+use perjury_model::logs::scope::Since;
+use perjury_model::records::Premise;
+use perjury_model::rows::Field;
+use perjury_model::values::KeyId;
 
 /// Every rule but those of cycles, which [one search](cycles::search) finds together, and [`impossible_answer`], which comes last.
 pub(crate) static RULES: &[Rule] = &[
@@ -173,21 +171,6 @@ pub(crate) static RULES: &[Rule] = &[
     stuck::REPLICA,
     excess_delivery::RULE,
 ];
-
-/// The promises that the rule of this anomaly names; none if it is not one of Kafka's.
-pub fn promises(anomaly: &str) -> &'static [Promise] {
-    if crate::catalogue::sequences::ANOMALIES.iter().any(|entry| entry.name == anomaly) {
-        return &[Promise::CorrectAnswers];
-    }
-    let listed =
-        RULES.iter().chain([&impossible_answer::RULE]).find(|rule| rule.entry.name == anomaly);
-    let of_cycles = || {
-        crate::catalogue::entry(anomaly)
-            .filter(|entry| entry.clause.is_of_clusters())
-            .map(cycles::rule)
-    };
-    listed.copied().or_else(of_cycles).map_or(&[], |rule| rule.promises)
-}
 
 /// Whether invocations and completions give the order of these sends. A trace has no other.
 fn are_ordered_by_rows(ctx: &Context<'_>, case: &Case<'_>) -> bool {

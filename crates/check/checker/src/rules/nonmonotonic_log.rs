@@ -4,15 +4,12 @@
 //! # How it is found
 //! One case for each such pair of neighbours in a replica's dump. The reader has told apart the dumps that were appended to one another.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
-use crate::facts::Context;
+use crate::context::Context;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::NONMONOTONIC_LOG,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -20,8 +17,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |has| !has.history.printed.dumps.is_empty(),
     definite: None,
 };
 

@@ -12,17 +12,16 @@
 
 use super::{
     About, Case, Cases, Clock, Confirmation, Damage, Definite, Description, Particulars, Premise,
-    Promise, Prover, Rule, Since, Tally,
+    Rule, Since, Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Slot};
-use perjury_history::{Claim, KeyId, Kind};
+use crate::context::Context;
+use perjury_model::records::{KeyIndex, Slot};
+use perjury_model::values::{Claim, KeyId, Kind};
 use std::cell::LazyCell;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::REALTIME_ORDER,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -30,8 +29,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(super::are_ordered_by_rows),
     damage: Damage::Misplaced,
-    provers: &[Prover::Rollback],
-    is_exercised: |_| true,
     definite: Some(&[
         Definite::Keeps(Claim::AllFaults),
         Definite::States(Claim::OneClock),

@@ -8,17 +8,15 @@
 //! `facts::suspicions`).
 
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule,
-    Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::suspicions::commits::low_start;
-use crate::observations::Start;
+use crate::context::Context;
+use perjury_model::consumers::low_offsets::low_start;
+use perjury_model::consumers::members::Start;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::REDELIVERY_OUTSIDE_WINDOW,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -33,8 +31,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
-    provers: &[Prover::Restart, Prover::CoordinatorLog],
-    is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };
 

@@ -18,24 +18,20 @@
 //!
 //! A case is not sound if the group may have had members who are not in the history.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::deliveries::missing;
-use crate::facts::expiry::{expired, unknown_members};
-use crate::facts::index::Slot;
-use crate::facts::lookups::rows_in;
-use crate::facts::suspicions::commits::had_reached;
-use crate::observations::Start;
-use perjury_history::KeyId;
+use crate::context::Context;
+use perjury_model::consumers::deliveries::missing;
+use perjury_model::consumers::expiry::{expired, unknown_members};
+use perjury_model::consumers::low_offsets::had_reached;
+use perjury_model::consumers::members::Start;
+use perjury_model::consumers::rows_in;
+use perjury_model::records::Slot;
+use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::SKIPPED_PAST_COMMIT,
-    promises: &[Promise::CommittedOffsets],
     detect,
     premises: &[
         Premise::Commits,
@@ -50,8 +46,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::CommitAhead, Prover::OffsetsKept, Prover::Fetch],
-    is_exercised: |has| !has.observed.starts.is_empty(),
     definite: None,
 };
 

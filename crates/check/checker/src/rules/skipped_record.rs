@@ -6,18 +6,15 @@
 //! whose acknowledgement promised that it stays. A case is sound if the files have all that was received, and nothing may have removed the
 //! record.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::files;
-use crate::facts::Context;
-use crate::facts::excuse::{Excuse, Need};
-use perjury_history::Claim;
-use perjury_history::printed::Remark;
+use crate::context::Context;
+use perjury_model::excuses::excuse::{Excuse, Need};
+use perjury_model::values::Claim;
+use perjury_model::values::printed::Remark;
 
 pub(super) const RULE: Rule = Rule {
     entry: &files::SKIPPED_RECORD,
-    promises: &[Promise::Order],
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -25,8 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -5,21 +5,18 @@
 //! From the row that ends the recovery of a run: one case for each task that `facts::recovery` leaves no doubt about. Each kind of task has
 //! its own anomaly, so that a known one hides no other.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::recovery::{
     STUCK_CONSUMER, STUCK_GROUP, STUCK_PRODUCER, STUCK_QUORUM, STUCK_REPLICA, UNREADABLE_LOG,
 };
-use crate::facts::Context;
-use crate::facts::control::{control_in_words, requests_in_words};
-use crate::facts::recovery::{Stalled, refusal, stalls};
+use crate::context::Context;
+use crate::sentences::stalls::{control_in_words, requests_in_words, stall_sentence};
 use crate::words;
-use perjury_history::recovery::Task;
+use perjury_model::recovery::stalls::{Stalled, refusal, stalls};
+use perjury_model::values::recovery::Task;
 
 pub(super) const PRODUCER: Rule = Rule {
     entry: &STUCK_PRODUCER,
-    promises: &[Promise::Recovery],
     detect: of_producers,
     premises: &[],
     clock: Clock::None,
@@ -27,20 +24,13 @@ pub(super) const PRODUCER: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::LoggedError],
-    is_exercised: |has| has.history.shows_recovery(),
     definite: None,
 };
 
 pub(super) const CONSUMER: Rule = Rule { entry: &STUCK_CONSUMER, detect: of_consumers, ..PRODUCER };
 pub(super) const GROUP: Rule = Rule { entry: &STUCK_GROUP, detect: of_groups, ..PRODUCER };
 pub(super) const REPLICA: Rule = Rule { entry: &STUCK_REPLICA, detect: of_replicas, ..PRODUCER };
-pub(super) const QUORUM: Rule = Rule {
-    entry: &STUCK_QUORUM,
-    detect: of_quorum,
-    is_exercised: |has| has.history.is_watch() && has.history.shows_recovery(),
-    ..PRODUCER
-};
+pub(super) const QUORUM: Rule = Rule { entry: &STUCK_QUORUM, detect: of_quorum, ..PRODUCER };
 pub(super) const LOG: Rule = Rule { entry: &UNREADABLE_LOG, detect: of_logs, ..PRODUCER };
 
 fn of_logs<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
@@ -111,7 +101,13 @@ fn sentence<'c>(ctx: &'c Context<'c>, one: Stalled<'c>) -> String {
     let error = one.lasting_error(ctx);
     let logged = error.map(|error| format!("Brokers kept logging {error}."));
     let control = control_in_words(stall).or(reader);
-    let sentences =
-        [Some(one.sentence(ctx)), attempts, requests_in_words(stall), control, new_client, logged];
+    let sentences = [
+        Some(stall_sentence(ctx, &one)),
+        attempts,
+        requests_in_words(stall),
+        control,
+        new_client,
+        logged,
+    ];
     Vec::from_iter(sentences.into_iter().flatten()).join(" ")
 }

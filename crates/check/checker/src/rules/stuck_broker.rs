@@ -6,19 +6,16 @@
 //! budget `recovery_ms`, or else after 60 s.
 
 use super::durations::ns;
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Promise, Prover, Rule, Since, Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::brokers;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
+use crate::context::Context;
 use crate::words;
-use perjury_model::brokers::Stuck;
+use perjury_model::brokers::processes::Stuck;
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
 
 pub(super) const RULE: Rule = Rule {
     entry: &brokers::STUCK_BROKER,
-    promises: &[Promise::StableBrokers],
     detect,
     premises: &[],
     clock: Clock::None,
@@ -26,8 +23,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::LoggedError],
-    is_exercised: |has| has.history.has_broker_processes(),
     definite: None,
 };
 
@@ -37,7 +32,7 @@ const TOO_SOON: &str =
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let (around, mut tally) = (ctx.around, Tally::new());
     for stuck in
-        ctx.model.brokers.stuck().filter(|_| around.is_done && around.interrupted.is_none())
+        ctx.cluster.brokers.stuck().filter(|_| around.is_done && around.interrupted.is_none())
     {
         let row = stuck.row;
         let took =

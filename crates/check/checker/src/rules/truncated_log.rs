@@ -7,15 +7,14 @@
 //! only from the start. On compacted topics, only records that cannot legally be gone are checked.
 
 use super::gaps;
-use super::{Cases, Clock, Confirmation, Damage, Premise, Promise, Prover, Rule, Since};
+use super::{Cases, Clock, Confirmation, Damage, Premise, Rule, Since};
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::passed_over::{Class, Passed};
+use crate::context::Context;
 use crate::words::capital;
+use perjury_model::fates::passed_over::{Class, Passed};
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::TRUNCATED_LOG,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -23,8 +22,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,
-    provers: &[Prover::MissedMarker, Prover::Failover, Prover::Markers, Prover::Fetch],
-    is_exercised: |_| true,
     definite: None,
 };
 

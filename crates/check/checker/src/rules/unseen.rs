@@ -9,21 +9,19 @@
 //! a key that no ok operation ever sent to, what it polled there counts as unseen.
 
 use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise, Rule,
-    Since, Tally,
+    Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule, Since, Tally,
 };
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::fates::KeyFates;
-use crate::facts::index::Slot;
+use crate::context::Context;
 use crate::options::Contract;
 use crate::words;
-use perjury_history::{KeyId, Kind};
+use perjury_model::fates::ledger::KeyFates;
+use perjury_model::records::Slot;
+use perjury_model::values::{KeyId, Kind};
 use std::collections::BTreeSet;
 
 pub(super) const RULE: Rule = Rule {
     entry: &durability::UNSEEN,
-    promises: &[Promise::Durability],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
@@ -31,8 +29,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[],
-    is_exercised: |_| true,
     definite: None,
 };
 

@@ -15,25 +15,22 @@
 
 use super::description::Lookup;
 use super::{
-    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Promise,
-    Prover, Rule, Since, Tally,
+    About, Case, Cases, Clock, Confirmation, Damage, Description, Particulars, Premise, Rule,
+    Since, Tally,
 };
 use crate::catalogue::log;
-use crate::facts::Context;
-use crate::facts::excuse::Excuse;
-use crate::facts::excuse::Need;
-use crate::facts::index::Slot;
-use crate::facts::suspicions::outside::undone;
-use crate::observations::Request;
-use crate::observations::{Ends, HIGH_WATERMARK, TimeLookup, time_lookups};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_model::excuses::excuse::{Excuse, Need};
+use perjury_model::logs::undone_deletions::undone;
 use perjury_model::points::{Points, by_name};
+use perjury_model::records::Slot;
+use perjury_model::rows::{Ends, HIGH_WATERMARK, Request, TimeLookup, time_lookups};
+use perjury_model::values::KeyId;
 use std::collections::BTreeMap;
 
 pub(super) const RULE: Rule = Rule {
     entry: &log::WRONG_OFFSET_FOR_TIME,
-    promises: &[Promise::Offsets],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -41,8 +38,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::AnswerBeforeLoss, Prover::Lookup],
-    is_exercised: |has| !time_lookups(has.history).is_empty(),
     definite: None,
 };
 
@@ -206,7 +201,7 @@ fn beyond(ctx: &Context<'_>, answer: &Answer) -> Option<(Evidence, Option<Excuse
         return None;
     }
     let is_later = |ends: &&Ends| ends.key == name && ends.invoked > answer.row;
-    let reported = ctx.observed().ends.iter().find(is_later).and_then(|ends| {
+    let reported = ctx.ends.iter().find(is_later).and_then(|ends| {
         let end = ends.figures[0].filter(|_| !table.producers.has_transactions);
         let end = ends.figures[HIGH_WATERMARK].or(end).filter(|end| *end <= offset)?;
         let has_moved = ctx.behind(&name, answer.row, ends.request()).is_some();

@@ -8,21 +8,18 @@
 //! rebalance is not a case. A case is not sound if the member had given the topic-partition up in an earlier generation than
 //! that of its commit: with KIP-848 that may still be its epoch.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
-use crate::facts::Context;
-use crate::facts::events::Event;
-use crate::facts::excuse::Excuse;
-use crate::facts::expiry::was_removed;
-use crate::observations::{Accepted, Recorder, moves};
-use perjury_model::groups::{Assignment, Claim};
+use crate::context::Context;
+use perjury_model::consumers::expiry::was_removed;
+use perjury_model::consumers::observed::Accepted;
+use perjury_model::consumers::ownership::{Assignment, Claim};
+use perjury_model::excuses::event::Event;
+use perjury_model::excuses::excuse::Excuse;
+use perjury_model::rows::{Recorder, moves};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::ZOMBIE_COMMIT,
-    promises: &[Promise::GroupOwnership],
     detect,
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::Operations,
@@ -30,8 +27,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
-    provers: &[Prover::Rebalance, Prover::CoordinatorLog],
-    is_exercised: |has| has.observed.accepted.iter().any(|one| one.generation.is_some()),
     definite: None,
 };
 

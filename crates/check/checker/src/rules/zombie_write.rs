@@ -7,22 +7,19 @@
 //! it invoked after that (`commit_at`), and that is ok or has a record that an ok operation read. It is not sound if the id had been unused
 //! by others for so long that it may have expired. A transaction without a recorded id has the only one that its producer initialised.
 
-use super::{
-    Case, Cases, Clock, Confirmation, Damage, Description, Premise, Promise, Prover, Rule, Since,
-    Tally,
-};
+use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::transactions;
-use crate::cold::Gather;
-use crate::facts::Context;
-use crate::facts::suspicions::outside::expired;
-use crate::observations::{Init, writes_count};
-use perjury_history::{F, MopRef, Process};
+use crate::context::Context;
+use perjury_model::cold::Gather;
 use perjury_model::points::{Points, figure};
+use perjury_model::producers::excuses::expired;
+use perjury_model::producers::inits::Init;
+use perjury_model::rows::Op;
+use perjury_model::values::{MopRef, Process};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const RULE: Rule = Rule {
     entry: &transactions::ZOMBIE_WRITE,
-    promises: &[Promise::Fencing],
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
@@ -30,8 +27,6 @@ pub(super) const RULE: Rule = Rule {
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
-    provers: &[Prover::Fencing, Prover::CoordinatorLog],
-    is_exercised: |has| !has.observed.inits.is_empty(),
     definite: None,
 };
 
@@ -69,22 +64,20 @@ fn fenced(
     others.min_by_key(|i| i.row).copied()
 }
 
-fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let observed = ctx.observed();
-    let mut tally = Tally::new();
-    if observed.inits.values().all(|inits| inits.len() < 2) {
-        return Cases::default();
+/// The completions of the operations that replaced producers tried, each with the takeover that fenced it.
+pub(crate) fn attempts(ctx: &Context<'_>) -> Vec<(usize, Init)> {
+    if ctx.inits.values().all(|inits| inits.len() < 2) {
+        return Vec::new();
     }
     let point = |init: &Init| {
         let time = ctx.history.time(init.row).unwrap_or(i64::MAX);
         ([figure(init.invoked), figure(init.row), time, figure(init.process)], *init)
     };
-    let by_id =
-        observed.inits.iter().map(|(id, all)| (id.as_str(), all.iter().map(point).collect()));
+    let by_id = ctx.inits.iter().map(|(id, all)| (id.as_str(), all.iter().map(point).collect()));
     let by_id: BTreeMap<&str, Inits> = by_id.gather();
     let only = only_ids(&by_id);
     let mut suspects = Vec::new();
-    for i in ctx.index.data_completions().filter(|i| writes_count(ctx.history.f(*i))) {
+    for i in ctx.index.data_completions().filter(|i| ctx.history.op(*i).writes()) {
         let (Some(Process::Client(process)), Some(invoked)) =
             (ctx.history.process(i), ctx.invoked(i))
         else {
@@ -94,15 +87,20 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let process = producer.and_then(|producer| u32::try_from(producer).ok()).unwrap_or(process);
         let inits = match ctx.history.settings(i).transactional_id {
             Some(id) => by_id.get(id),
-            None if *ctx.history.f(i) == F::Txn => only.get(&process).copied().flatten(),
+            None if ctx.history.op(i) == Op::Txn => only.get(&process).copied().flatten(),
             None => None,
         };
         let Some(inits) = inits else { continue };
         suspects.extend(fenced(ctx, inits, process, (invoked, i)).map(|by| (i, by)));
     }
+    suspects
+}
+
+fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
+    let mut tally = Tally::new();
     let counts =
         |mop| matches!(mop, MopRef::Send { key, .. } if !ctx.around.is_recreated(&ctx.key(key)));
-    for (i, by) in suspects {
+    for (i, by) in attempts(ctx) {
         let read = ctx.index.read_of(i);
         // What it wrote before the takeover may be read although it was aborted. That is an aborted read, and no commit.
         let is_committed = |row: usize| by.row < row && ctx.index.must_have_committed(i);

@@ -39,7 +39,7 @@ use crate::matrix::Resolved;
 use crate::search::{Ended, Execution, Search};
 use behaviour::Behaviour;
 use outcome::Outcome;
-use perjury_report::catalogue::brief::brief;
+use perjury_report::catalogue::causes;
 use perjury_report::promise::PromiseResult;
 use perjury_run::{Promise, ResolveContext, RunPlan, Settings, Span, Survey};
 use perjury_store::{Provenance, Purpose, RunDir};
@@ -51,7 +51,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 use strike::Strike;
-use threats::Threat;
 
 /// The settings that an audit chooses itself.
 pub const DECIDED_BY_AUDIT: [&str; 10] = [
@@ -206,7 +205,7 @@ fn faults_named(names: &[String]) -> Result<Vec<Action>, String> {
 
 impl AuditPlan {
     fn validate_for(&self, bases: &[RunPlan], faults: &[Action]) -> Result<(), String> {
-        if let Some(cause) = self.until.iter().find(|cause| brief(cause).is_none()) {
+        if let Some(cause) = self.until.iter().find(|cause| causes::named(cause).is_none()) {
             return Err(format!(
                 "until: there is no cause {cause:?}; a report names that of each finding"
             ));
@@ -406,7 +405,7 @@ impl Audit {
         self.outcomes().any(|(turn, one)| {
             // Runs without a late EndTxn may still keep it.
             let is_withdrawn = matches!(one.promises[promise], PromiseResult::NotPromised { .. })
-                && !Threat::LATE_END.came_in(one);
+                && turn.strikes.iter().all(|(_, strike)| strike.action != FaultType::LateRequest);
             one.broken.contains_key(&promise) || (is_withdrawn && turn.tries(promise))
         }) || row::undermined_by(self, promise).is_some()
             || self.lack_for(promise).is_some()

@@ -18,7 +18,8 @@ pub(super) fn read_record(line: &[u8]) -> Option<RunRecord> {
 
 fn result_of(promise: Promise, run: &RunRecord) -> PromiseResult {
     let violations = run.findings.iter().filter(|one| one.is_violation);
-    let own = violations.filter(|one| Promise::of_anomaly(&one.anomaly) == Some(promise));
+    let own = violations
+        .filter(|one| Promise::of_anomaly(&one.anomaly, &Default::default()) == Some(promise));
     // A record has no count of cases, and each finding has at least one.
     let by = Vec::from_iter(own.map(|one| Breach {
         finding: one.signature.clone(),

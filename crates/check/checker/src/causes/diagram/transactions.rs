@@ -5,15 +5,13 @@ use super::conclusion::passing;
 use super::operations::answer_about_ends;
 use super::sketch::{Drawn, Moment, Sketch, cell};
 use crate::causes::chain;
-use crate::cold::Order;
-use crate::facts::Context;
+use crate::context::Context;
 use crate::finding::diagram::{Mark, State};
-use crate::names;
-use crate::names::cause;
-use crate::observations::says_transaction_ended;
-use crate::observations::writes_count;
-use crate::words;
-use perjury_history::{KeyId, Kind};
+use crate::{names, words};
+use perjury_model::cold::Order;
+use perjury_model::rows::says_transaction_ended;
+use perjury_model::values::{KeyId, Kind};
+use perjury_report::catalogue::causes;
 use std::collections::BTreeMap;
 
 /// How many topic-partitions of a torn transaction are drawn.
@@ -50,9 +48,9 @@ pub(super) fn find(ctx: &Context<'_>, case: &Case<'_>) -> Option<Transaction> {
         }
         _ => return None,
     };
-    let f = ctx.history.f(row);
-    let is_atomic = writes_count(f) && ctx.promises.config.transactional == Some(true);
-    (is_atomic && ctx.promises.atomic(f) && ctx.index.is_data_completion(row)).then_some(())?;
+    let op = ctx.history.op(row);
+    let is_atomic = op.writes() && ctx.promises.config.transactional == Some(true);
+    (is_atomic && ctx.promises.atomic(op) && ctx.index.is_data_completion(row)).then_some(())?;
     let mut parts = parts(ctx, row);
     parts.order_by(|a, b| {
         let rank = |part: &Part| (part.key != key, part.read.is_none());
@@ -157,8 +155,10 @@ impl Drawing<'_, '_, '_> {
         let (ctx, case) = (self.sketch.ctx, self.case);
         let (lost, passed) = (case.stated.offset?, passing(ctx, case));
         let aborted = match case.cause {
-            Some(cause::MARKERS_DIFFER) => Some("abort marker"),
-            Some(cause::LATE_END_OF_TRANSACTION) => Some("abort marker, from a late request"),
+            Some(cause) if cause == causes::MARKERS_DIFFER => Some("abort marker"),
+            Some(cause) if cause == causes::LATE_END_OF_TRANSACTION => {
+                Some("abort marker, from a late request")
+            }
             _ => None,
         };
         for part in parts {
@@ -198,10 +198,13 @@ impl Drawing<'_, '_, '_> {
     fn aborted_read(&mut self) -> Option<()> {
         let (key, read) = (self.case.key, self.case.stated.breach?);
         match self.case.cause {
-            Some(cause::ABORTED_RECORDS_SERVED) if self.ended <= self.sketch.at(read) => {
+            Some(cause)
+                if cause == causes::ABORTED_RECORDS_SERVED
+                    && self.ended <= self.sketch.at(read) =>
+            {
                 self.marker(key, read, "abort marker", Mark::Plain);
             }
-            Some(cause::LATE_END_OF_TRANSACTION) => {
+            Some(cause) if cause == causes::LATE_END_OF_TRANSACTION => {
                 self.marker(key, read, "commit marker, from a late request", Mark::Damage);
             }
             _ => {}
@@ -228,7 +231,7 @@ impl Drawing<'_, '_, '_> {
     fn hanging(&mut self) -> Option<()> {
         let (key, stable) = (self.case.key, self.case.stated.offset?);
         let (first, last) = (self.case.stated.promise?, self.case.stated.breach?);
-        if self.case.cause == Some(cause::MARKER_MISSING) {
+        if self.case.cause == Some(causes::MARKER_MISSING) {
             self.marker(key, last, "gets no marker", Mark::Damage);
             self.sketch.newest()?.lost = true;
         }
