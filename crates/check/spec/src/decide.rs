@@ -79,15 +79,17 @@ pub fn refute(trace: &Trace, budget: u64) -> Decision {
     let operations = trace.partitions.iter().flat_map(|partition| &partition.operations);
     let rows: Vec<Row> =
         Vec::from_iter(BTreeSet::from_iter(operations.filter_map(|one| one.completed)));
-    let (mut low, mut high) = (0, rows.len());
+    // Some execution gets as far as the row of the refutation, and mostly that row is the one.
+    let (mut low, mut high) = (rows.partition_point(|row| *row < first.row), rows.len());
+    let mut middle = low;
     while low < high {
-        let middle = low.midpoint(high);
         match decided(&trace.until(rows[middle])) {
             Decision::Illegal(sooner) => {
                 (first, high) = (Refutation { row: rows[middle], ..sooner }, middle)
             }
             _ => low = middle + 1,
         }
+        middle = low.midpoint(high);
     }
     Decision::Illegal(first)
 }

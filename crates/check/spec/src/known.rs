@@ -52,13 +52,38 @@ pub(crate) struct Shown {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moving<'t> {
     pub(crate) by: &'t Consumer,
-    since: Row,
-    pub(crate) until: Row,
-    /// The latest `until` of this one and those invoked before it.
-    latest: Row,
     /// The positions through which it may go.
     pub(crate) from: Offset,
     pub(crate) to: Offset,
+}
+
+/// Things that last from one row to before another, by the number of bits of their durations. So a long one slows no look-up of the others.
+#[derive(Debug)]
+pub(crate) struct InProgress<T>(BTreeMap<u32, Vec<(Range<Row>, T)>>);
+
+impl<T> Default for InProgress<T> {
+    fn default() -> Self {
+        InProgress(BTreeMap::new())
+    }
+}
+
+impl<T> InProgress<T> {
+    /// Adds one that begins no earlier than the last.
+    fn add(&mut self, rows: Range<Row>, one: T) {
+        self.0.entry(Row::BITS - rows.len().leading_zeros()).or_default().push((rows, one));
+    }
+
+    /// Those that are in progress in this row.
+    pub(crate) fn at(&self, row: Row) -> impl Iterator<Item = &T> {
+        self.0.iter().flat_map(move |(&bits, all)| {
+            let begun = &all[..all.partition_point(|(rows, _)| rows.start <= row)];
+            let near = begun
+                .iter()
+                .rev()
+                .take_while(move |(rows, _)| (row - rows.start).unbounded_shr(bits) == 0);
+            near.filter(move |(rows, _)| row < rows.end).map(|(_, one)| one)
+        })
+    }
 }
 
 /// An offset that only grows, by the row from which it holds.
@@ -106,7 +131,7 @@ pub(crate) struct Known<'t> {
     pub(crate) by_key: FxHashMap<Option<Datum>, Vec<WriteId>>,
     /// The writes that must be in the log, at an offset that nobody may have seen.
     pub(crate) floating: Vec<WriteId>,
-    pub(crate) shown: BTreeMap<Offset, Shown>,
+    pub(crate) shown: FxHashMap<Offset, Shown>,
     /// The highest offset at which each value is shown.
     pub(crate) last_shown: FxHashMap<Datum, Offset>,
     /// The offsets of the records that `read_committed` consumers received, where some sends are not recorded.
@@ -115,7 +140,11 @@ pub(crate) struct Known<'t> {
     pub(crate) landmarks: BTreeSet<Offset>,
     /// The offsets between two records of one poll, as ranges by their starts.
     spanned: BTreeMap<Offset, Offset>,
-    pub(crate) commits: BTreeMap<(Group, Offset), Vec<&'t Operation>>,
+    /// The first invocation of a commit of each offset that may have been stored.
+    pub(crate) first_commits: FxHashMap<(Group, Offset), Row>,
+    /// These commits, by whether their clients learned that they were.
+    pub(crate) confirmed: InProgress<((Group, Offset), &'t Operation)>,
+    pub(crate) unconfirmed: BTreeMap<(Group, Offset), Vec<&'t Operation>>,
     /// Below which offset a deletion was requested, and was confirmed.
     pub(crate) deleting: Rising,
     pub(crate) deleted: Rising,
@@ -134,8 +163,8 @@ pub(crate) struct Known<'t> {
     pub(crate) last_use: FxHashMap<u32, Row>,
     /// The groups whose members commit by themselves.
     pub(crate) automatic: BTreeSet<Group>,
-    /// What moves these members, in the order of its invocations.
-    moving: Vec<Moving<'t>>,
+    /// What moves these members.
+    pub(crate) moving: InProgress<Moving<'t>>,
     /// Whether the log may have records of aborted transactions.
     pub(crate) may_abort: bool,
     /// Whether somebody looks up committed offsets without waiting for transactions.
@@ -196,12 +225,6 @@ impl<'t> Known<'t> {
     pub(crate) fn removes_records(&self) -> bool {
         let Topic { compacted, ages, keeps, .. } = self.topic;
         compacted || ages || keeps.is_some() || !self.deleting.0.is_empty()
-    }
-
-    /// Operations among which are all that are moving consumers in this row.
-    pub(crate) fn moving(&self, row: Row) -> impl Iterator<Item = &Moving<'t>> {
-        let begun = &self.moving[..self.moving.partition_point(|one| one.since <= row)];
-        begun.iter().rev().take_while(move |one| one.latest > row)
     }
 
     /// Whether one poll has records on both sides of this offset, and none there.
@@ -281,8 +304,7 @@ impl<'t> Known<'t> {
                 self.reads_unstable |= consumer.isolation == IsolationLevel::ReadUncommitted;
             }
             Request::Commit(group, offset) if may_happen => {
-                self.commits.entry((*group, *offset)).or_default().push(operation);
-                self.landmarks.insert(*offset);
+                self.add_commit(operation, (*group, *offset))
             }
             Request::Committed(_, isolation, offset) => {
                 self.reads_unstable |= *isolation == IsolationLevel::ReadUncommitted;
@@ -305,6 +327,16 @@ impl<'t> Known<'t> {
         }
     }
 
+    fn add_commit(&mut self, commit: &'t Operation, at: (Group, Offset)) {
+        self.first_commits.entry(at).or_insert(commit.invoked);
+        self.landmarks.insert(at.1);
+        if commit.outcome != Outcome::Ok {
+            self.unconfirmed.entry(at).or_default().push(commit);
+        } else if let Some(row) = commit.completed {
+            self.confirmed.add(commit.invoked..row, (at, commit));
+        }
+    }
+
     fn add_moving(&mut self, operation: &'t Operation) {
         let start = |by: &Consumer| if by.reset == Reset::Earliest { 0 } else { Offset::MAX };
         let (by, from, to) = match &operation.request {
@@ -324,14 +356,16 @@ impl<'t> Known<'t> {
             _ => return,
         };
         if by.commits_itself {
-            let (since, until) = (operation.invoked, operation.completed.unwrap_or(Row::MAX));
-            let latest = self.moving.last().map_or(until, |last| last.latest.max(until));
-            self.moving.push(Moving { by, since, until, latest, from, to });
+            let rows = operation.invoked..operation.completed.unwrap_or(Row::MAX);
+            self.moving.add(rows, Moving { by, from, to });
         }
     }
 
     fn show(&mut self, by: &Operation, offset: Offset, shown: Shown) {
-        if by.completed.is_none_or(|row| self.is_lossy(row)) {
+        let is_old = |there: &Shown| there.value == shown.value && shown.write.is_none();
+        if by.completed.is_none_or(|row| self.is_lossy(row))
+            || self.shown.get(&offset).is_some_and(is_old)
+        {
             return;
         }
         let there = self.shown.entry(offset).or_insert(shown);

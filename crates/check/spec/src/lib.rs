@@ -6,6 +6,7 @@
 //!
 //! - [`decide`] finds such an execution, or shows that there is none.
 //! - [`refute`] finds the answer with which a trace becomes impossible.
+//! - A [`Replay`] confirms the obvious execution in linear time. Where it fails, a [`Window`] of a long partition may be refuted alone.
 //! - A [`Slice`] asks about a few operations, and leaves all others open.
 //! - [`generate()`] runs a small cluster with random features and writes down its history, and can plant a violation in it.
 //! - [`load`] runs a workload of any length on that cluster, with defects whose anomalies are known.
@@ -28,13 +29,17 @@ mod known;
 mod model;
 pub mod moves;
 mod outside;
+mod replay;
 mod search;
 pub mod share;
 mod slice;
 pub mod trace;
+mod window;
 
 pub use decide::{Decision, Refutation, decide, refute};
 pub use generate::{Features, Generated, Omission, Plant, Rare, generate, generate_with, load};
 pub use moves::Move;
+pub use replay::Replay;
 pub use slice::Slice;
 pub use trace::Trace;
+pub use window::Window;

@@ -67,47 +67,83 @@ struct Fork {
     choices: Choices,
 }
 
+/// How many earlier offsets of a group, and positions that its members may commit, an execution recalls.
+#[derive(Debug)]
+pub(crate) struct Recall {
+    most: usize,
+    has_forgotten: bool,
+}
+
+impl Recall {
+    /// Enough for nearly every history. Without a limit each look-up would take time for every consumer that ever failed.
+    const RECENT: usize = 32;
+
+    /// Forgets the oldest of these, if there are too many.
+    pub(crate) fn limit<T>(&mut self, all: &mut Vec<T>) {
+        self.has_forgotten |= all.len() > self.most;
+        all.drain(..all.len().saturating_sub(self.most));
+    }
+}
+
+/// The state is copied once for this many completions that nothing has reached before, unless one of them has a choice.
+const STRIDE: usize = 64;
+/// Copying or scanning this many parts of a state costs about one step.
+pub(crate) const PARTS_PER_STEP: usize = 8;
+
+/// An execution that forgets something is still one. But only a search that forgets nothing shows that there is none.
 pub(crate) fn search(known: &Known<'_>, budget: &mut u64) -> Searched {
+    let mut recall = Recall { most: Recall::RECENT, has_forgotten: false };
+    match explore(known, &mut recall, budget) {
+        Searched::Exhausted(..) if recall.has_forgotten => {
+            explore(known, &mut Recall { most: usize::MAX, ..recall }, budget)
+        }
+        searched => searched,
+    }
+}
+
+fn explore(known: &Known<'_>, recall: &mut Recall, budget: &mut u64) -> Searched {
     let mut log = Log::new(known);
     let (state, made, choices) = (State::default(), Vec::new(), Choices::default());
     let mut forks = vec![Fork { at: 0, state, made, mark: log.mark(), choices }];
     let mut visited = FxHashSet::default();
-    let mut furthest = (0, Impossible::at(None, ""));
+    let (mut furthest, mut frontier) = ((0, Impossible::at(None, "")), 0);
     while let Some(Fork { mut at, mut state, mut made, mark, mut choices }) = forks.pop() {
         log.restore(known, mark);
         loop {
-            let Some((now, ..)) = known.completions.get(at) else {
+            if at == known.completions.len() {
                 made.extend(log.has_lost(known).then_some(&LEADER_LOST));
                 return Searched::Found(made, state.fates);
-            };
-            let (before, moves, mark) = (state.clone(), made.len(), log.mark());
-            let (log, now) = (&mut log, *now);
-            let (state_now, made_now) = (&mut state, &mut made);
-            let mut model = Model {
-                known,
-                log,
-                state: state_now,
-                made: made_now,
-                choices: &mut choices,
-                at,
-                now,
-            };
-            let step = model.complete();
-            let Some(left) = budget.checked_sub(choices.spent.get().saturating_add(1)) else {
-                return Searched::OverBudget;
-            };
-            *budget = left;
-            if let Some(choices) = std::mem::take(&mut choices).following() {
-                forks.push(Fork { at, state: before, made: made[..moves].to_vec(), mark, choices });
+            }
+            let (from, before, moves, mark) = (at, state.clone(), made.len(), log.mark());
+            let stride = if at < frontier { 1 } else { STRIDE.max(before.parts()) };
+            choices.spend(before.parts() / PARTS_PER_STEP);
+            let (mut step, mut now) = (Ok(()), 0);
+            for (row, ..) in known.completions[from..].iter().take(stride) {
+                let (log, state, made, choices) = (&mut log, &mut state, &mut made, &mut choices);
+                now = *row;
+                step = Model { known, log, state, made, choices, recall, at, now }.complete();
+                let Some(left) = budget.checked_sub(choices.spent.take().saturating_add(1)) else {
+                    return Searched::OverBudget;
+                };
+                (*budget, at) = (left, at + 1);
+                if step.is_err() || choices.next > 0 {
+                    break;
+                }
+            }
+            frontier = frontier.max(at);
+            // A fork may be some completions before the one to which its choices belong.
+            let is_chosen = choices.next > 0;
+            if is_chosen && let Some(choices) = std::mem::take(&mut choices).following() {
+                let made = made[..moves].to_vec();
+                forks.push(Fork { at: from, state: before, made, mark, choices });
             }
             if let Err(why) = step {
                 furthest = if now >= furthest.0 { (now, why) } else { furthest };
                 break;
             }
-            at += 1;
             // Without forks, behind or ahead, no state comes twice.
-            let may_recur = !forks.is_empty() || !visited.is_empty();
-            if may_recur && !visited.insert(digest(known, at, &state, log)) {
+            let may_recur = choices.taken.is_empty() && (!forks.is_empty() || !visited.is_empty());
+            if may_recur && !visited.insert(digest(known, at, &state, &log)) {
                 break;
             }
         }

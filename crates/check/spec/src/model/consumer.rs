@@ -1,6 +1,6 @@
 //! A consumer: it receives every record from its position on, in order, and what else may change that position.
 
-use super::group::{Lookup, Source};
+use super::group::{Lookup, Offsets, Source};
 use super::removal::Passage;
 use super::{Impossible, Model, Step};
 use crate::moves::{Ground, Move};
@@ -377,8 +377,8 @@ impl<'a> Model<'a> {
             (&UNANSWERED_POLL, reader.may_go_on && is_ahead),
         ];
         let drift = drifts.into_iter().find_map(|(by, applies)| applies.then_some(by));
-        let free = self.starts(&reader, consumer, to, sure).into_iter().find(Start::is_free);
-        let start = match free {
+        let some = self.starts(&reader, consumer, to, sure, Start::is_free);
+        let start = match some.into_iter().find(Start::is_free) {
             Some(start) => start,
             None if self
                 .make_any(drift.as_slice())
@@ -388,7 +388,7 @@ impl<'a> Model<'a> {
                 Start::Own(to)
             }
             None => {
-                let all = self.starts(&reader, consumer, to, any);
+                let all = self.starts(&reader, consumer, to, any, |_| false);
                 let astray = Impossible::at(to, "nothing can have moved the consumer there");
                 self.choices.among(&all).ok_or(astray)?
             }
@@ -410,9 +410,12 @@ impl<'a> Model<'a> {
         };
         if reader.at != Some(from) {
             // Nobody knows what earlier owners had committed last after a reset, or where one of their positions explains the start too.
-            let is_held = |start: &Start| matches!(start, Start::Committed(_, Source::Held(..)));
+            let is_held =
+                |start: &Start<'a>| matches!(start, Start::Committed(_, Source::Held(..)));
             let is_open = matches!(start, Start::Reset(_, Some((Some(_), _))))
-                || (start.is_free() && self.starts(&reader, consumer, to, any).iter().any(is_held));
+                || (start.is_free()
+                    && self.state.groups.get(&consumer.group).is_some_and(Offsets::are_held)
+                    && self.starts(&reader, consumer, to, any, is_held).iter().any(is_held));
             if !is_open {
                 self.fence(consumer.group, reader.assigned.0);
             }
@@ -422,13 +425,14 @@ impl<'a> Model<'a> {
         self.pass(from, to, any)
     }
 
-    /// All ways in which a consumer may get to this offset.
+    /// The ways in which a consumer may get to this offset: all, unless one of the first `is_enough`.
     fn starts(
         &self,
         reader: &Reader,
         by: &Consumer,
         to: Offset,
         passage: Passage,
+        is_enough: fn(&Start<'a>) -> bool,
     ) -> Vec<Start<'a>> {
         let mut all = Vec::new();
         if let Some(at) = reader.at.filter(|at| *at <= to) {
@@ -441,7 +445,9 @@ impl<'a> Model<'a> {
                 all.push(Start::Reset(to, None));
             }
         }
-        let Some(restart) = reader.restart else { return all };
+        let Some(restart) = reader.restart.filter(|_| !all.iter().any(is_enough)) else {
+            return all;
+        };
         let lowest = self.lowest_start(0, to, passage);
         let is_end = self.least_end(restart.since, by.passes()) <= to;
         let reset = match by.reset {
@@ -451,13 +457,13 @@ impl<'a> Model<'a> {
             _ => None,
         };
         all.extend(reset.filter(|_| restart.may_reset).map(|from| Start::Reset(from, None)));
-        if !restart.asks_group {
+        if !restart.asks_group || all.iter().any(is_enough) {
             return all;
         }
         let lookup = Lookup { group: by.group, isolation: by.isolation, since: restart.since };
         let committed = self.offsets_within(lookup, lowest, to).into_iter();
         all.extend(committed.map(|(from, source)| Start::Committed(from, source)));
-        if let Some(from) = reset {
+        if let Some(from) = reset.filter(|_| !all.iter().any(is_enough)) {
             let invalid = self.invalid_offsets(lookup).into_iter();
             all.extend(invalid.map(|cause| Start::Reset(from, Some(cause))));
         }

@@ -3,9 +3,11 @@
 use super::removal::Passage;
 use super::{Impossible, Model, Step};
 use crate::moves::{Ground, Move};
+use crate::search::PARTS_PER_STEP;
 use crate::trace::{Consumer, Group, Offset, Operation, Outcome, Reset, Row};
 use perjury_history::Claim;
 use perjury_history::IsolationLevel::{self, ReadUncommitted};
+use std::cmp::Reverse;
 
 /// The committed offset of one group.
 #[derive(Debug, Clone, Default, Hash)]
@@ -21,6 +23,17 @@ pub(super) struct Offsets {
     held: Vec<Held>,
     /// Those that they could commit until a row. A look-up in progress may have found one.
     released: Vec<(Held, Row)>,
+}
+
+impl Offsets {
+    pub(super) fn parts(&self) -> usize {
+        1 + self.past.len() + self.held.len() + self.released.len()
+    }
+
+    /// Whether any member may still commit a position by itself.
+    pub(super) fn are_held(&self) -> bool {
+        !self.held.is_empty()
+    }
 }
 
 #[derive(Debug, Clone, Copy, Hash)]
@@ -152,7 +165,8 @@ impl<'a> Model<'a> {
         let over: Vec<Held> = offsets.held.extract_if(.., |held| is_over(held)).collect();
         offsets.released.retain(|(_, until)| *until > oldest);
         offsets.released.extend(over.iter().map(|held| (*held, now)));
-        self.choices.spend(offsets.released.len());
+        self.choices.spend(offsets.parts() / PARTS_PER_STEP);
+        self.recall.limit(&mut offsets.released);
         over.last().copied()
     }
 
@@ -196,8 +210,8 @@ impl<'a> Model<'a> {
 
     /// Where the log of offsets may have lost anything, an offset must still have been committed at some time.
     pub(super) fn was_committed(&mut self, group: Group, offset: Offset) -> Step {
-        let commits = self.known.commits.get(&(group, offset)).map_or(&[][..], Vec::as_slice);
-        let is_invoked = commits.first().is_some_and(|commit| commit.invoked <= self.now);
+        let first = self.known.first_commits.get(&(group, offset));
+        let is_invoked = first.is_some_and(|invoked| *invoked <= self.now);
         if is_invoked || self.known.automatic.contains(&group) {
             return Ok(());
         }
@@ -210,7 +224,7 @@ impl<'a> Model<'a> {
         let Some(offsets) = self.state.groups.get(&lookup.group) else {
             return vec![(None, Source::Stored)];
         };
-        self.choices.spend(offsets.past.len());
+        self.choices.spend(offsets.parts() / PARTS_PER_STEP);
         let past = offsets.past.iter().rev().filter_map(|past| match past {
             _ if past.until > lookup.since => Some((past.offset, Source::Stored)),
             _ if past.lingers && lookup.isolation == ReadUncommitted => {
@@ -261,9 +275,9 @@ impl<'a> Model<'a> {
             let offset = among(&held.consumer, held.low, held.high);
             all.extend(offset.map(|offset| (offset, Source::Granted(&AUTO_COMMIT))));
         }
-        for moving in self.known.moving(self.now) {
+        for moving in self.known.moving.at(self.now) {
             self.choices.spend(1);
-            if moving.by.group == lookup.group && moving.until > self.now {
+            if moving.by.group == lookup.group {
                 let offset = among(moving.by, moving.from, moving.to);
                 all.extend(offset.map(|offset| (offset, Source::Early(lookup))));
             }
@@ -286,22 +300,20 @@ impl<'a> Model<'a> {
         high: Offset,
     ) -> Vec<(Offset, Source<'a>)> {
         let offsets = self.state.groups.get(&lookup.group);
-        let is_open = |commit: &Operation| match commit.outcome {
-            _ if commit.invoked > self.now => false,
-            Outcome::Ok => {
-                commit.completed.is_some_and(|row| row > self.now)
-                    && offsets.is_none_or(|offsets| !offsets.stored.contains(&commit.invoked))
-            }
-            _ => self.outcome(commit) != Outcome::Fail,
-        };
-        let mut all = Vec::new();
         let range = (lookup.group, low.min(high))..=(lookup.group, high);
-        for ((_, offset), commits) in self.known.commits.range(range).rev() {
+        let running = self.known.confirmed.at(self.now).inspect(|_| self.choices.spend(1));
+        let is_stored =
+            |commit: &Operation| offsets.is_some_and(|all| all.stored.contains(&commit.invoked));
+        let running = running.filter(|(at, commit)| range.contains(at) && !is_stored(commit));
+        let mut all = Vec::from_iter(running.map(|&((_, offset), commit)| (offset, commit)));
+        for ((_, offset), commits) in self.known.unconfirmed.range(range) {
             self.choices.spend(commits.len());
-            let open = commits.iter().copied().filter(|commit| is_open(commit));
-            all.extend(open.map(|commit| (*offset, Source::Commit(commit, lookup))));
+            let invoked = commits.iter().take_while(|commit| commit.invoked <= self.now);
+            let open = invoked.filter(|commit| self.outcome(commit) != Outcome::Fail);
+            all.extend(open.map(|commit| (*offset, *commit)));
         }
-        all
+        all.sort_by_key(|(offset, commit)| (Reverse(*offset), commit.invoked));
+        all.into_iter().map(|(offset, commit)| (offset, Source::Commit(commit, lookup))).collect()
     }
 
     /// The answers to a look-up that leave a consumer without a valid position.
@@ -367,7 +379,8 @@ impl<'a> Model<'a> {
         offsets.past.retain(|past| past.until > oldest || past.lingers);
         offsets.past.push(Past { offset: offsets.current, until: now, lingers });
         (offsets.current, offsets.stored_at) = (Some(offset), Some(now));
-        self.choices.spend(offsets.past.len());
+        self.choices.spend(offsets.past.len() / PARTS_PER_STEP);
+        self.recall.limit(&mut offsets.past);
     }
 
     /// The coordinator refuses commits of members that were given the partition before this row.
@@ -383,7 +396,7 @@ impl<'a> Model<'a> {
         let assigned = self.state.readers.get(&process).map_or((0, 0), |reader| reader.assigned);
         let held = &mut self.state.groups.entry(consumer.group).or_default().held;
         held.push(Held { process, consumer: *consumer, assigned, low, high });
-        self.choices.spend(held.len());
+        self.recall.limit(held);
     }
 
     /// A member was given the partition, and may commit where it starts before it receives anything.

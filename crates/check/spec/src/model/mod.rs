@@ -16,7 +16,7 @@ use self::group::Offsets;
 use self::log::Log;
 use crate::known::{Fates, Known};
 use crate::moves::{Ground, Move};
-use crate::search::Choices;
+use crate::search::{Choices, Recall};
 use crate::trace::{Group, Leader, Offset, Operation, Outcome, Record, Request, Row};
 use perjury_history::IsolationLevel::{self, ReadCommitted, ReadUncommitted};
 use std::collections::BTreeMap;
@@ -47,6 +47,13 @@ pub(crate) struct State {
 }
 
 impl State {
+    /// How many consumers, offsets, positions and outcomes it has.
+    pub(crate) fn parts(&self) -> usize {
+        self.readers.len()
+            + self.fates.len()
+            + self.groups.values().map(Offsets::parts).sum::<usize>()
+    }
+
     /// The rows from which consumers may take new positions.
     pub(crate) fn restarts(&self) -> impl Iterator<Item = Row> {
         self.readers.values().filter_map(|reader| Some(reader.restart?.since))
@@ -62,6 +69,7 @@ pub(crate) struct Model<'a> {
     /// The moves made so far, each once.
     pub(crate) made: &'a mut Vec<&'static Move>,
     pub(crate) choices: &'a mut Choices,
+    pub(crate) recall: &'a mut Recall,
     /// Which of the completions this is, and its row.
     pub(crate) at: usize,
     pub(crate) now: Row,
@@ -99,11 +107,10 @@ pub static LAST_STABLE_OFFSET: Move = Move {
 impl Model<'_> {
     /// Makes the moves after which the operation of this completion gets its answer.
     pub(crate) fn complete(&mut self) -> Step {
-        let (_, operation, batch) = &self.known.completions[self.at];
-        if self.known.is_lossy(self.now) {
-            return self.complete_after_loss(operation);
-        }
+        let (known, now) = (self.known, self.now);
+        let (_, operation, batch) = &known.completions[self.at];
         match &operation.request {
+            _ if known.is_lossy(now) => self.complete_after_loss(operation)?,
             Request::Send(..) => self.acknowledge(batch.clone())?,
             Request::Poll(consumer, changes, records) => {
                 let consumer = self.settled(operation, consumer);
@@ -122,9 +129,13 @@ impl Model<'_> {
             Request::Delete(_) => {}
         }
         // A consumer that does nothing more cannot tell two executions apart.
-        let next = self.known.completions.get(self.at + 1);
-        if next.is_none_or(|(row, ..)| *row > self.now) {
-            self.state.readers.retain(|process, _| self.known.last_use[process] > self.now);
+        let (done, next) = known.completions.split_at(self.at + 1);
+        if next.first().is_none_or(|(row, ..)| *row > now) {
+            for (_, last, _) in done.iter().rev().take_while(|(row, ..)| *row == now) {
+                if known.last_use[&last.process] == now {
+                    self.state.readers.remove(&last.process);
+                }
+            }
         }
         Ok(())
     }
