@@ -1,6 +1,6 @@
 //! Work that is measured in processes of its own.
 
-use perjury_checker::{Options, check};
+use perjury_checker::{Options, Report, check};
 use perjury_history::{History, ReadOptions, edn, formats, jsonl};
 use perjury_sim::generate;
 use std::error::Error;
@@ -69,6 +69,7 @@ pub(crate) fn run(words: &[String]) -> Result<(), Box<dyn Error>> {
             let began = on_core()?;
             let report = check(&history, &Options::default());
             let check_s = on_core()? - began;
+            is_whole(&report)?;
             for form in FORMS {
                 write(&history, form, Path::new(folder))?;
             }
@@ -84,6 +85,7 @@ pub(crate) fn run(words: &[String]) -> Result<(), Box<dyn Error>> {
             let began = on_core()?;
             let report = check(&history, &Options::default());
             let check_s = on_core()? - began;
+            is_whole(&report)?;
             let (operations, records) = (report.operations, history.records_len());
             let (peak, verdict) = (peak()?, report.verdict);
             println!("{operations} {records} {bytes} {read_s} {check_s} {peak} {verdict}");
@@ -91,6 +93,15 @@ pub(crate) fn run(words: &[String]) -> Result<(), Box<dyn Error>> {
         other => return Err(format!("{other:?} is no work of a child").into()),
     }
     Ok(())
+}
+
+/// A time means nothing if the check left something out.
+fn is_whole(report: &Report) -> Result<(), Box<dyn Error>> {
+    let unsearched = report.notes.iter().filter(|note| note.starts_with("Only the rules checked"));
+    match report.reason_details.iter().map(|reason| &reason.message).chain(unsearched).next() {
+        Some(why) => Err(format!("the check left something out: {why}").into()),
+        None => Ok(()),
+    }
 }
 
 fn file(folder: &Path, form: &str) -> PathBuf {

@@ -3,7 +3,8 @@
 //! A queue history of each size (about 13 polled records an operation, as a final phase on every thread leaves them) is
 //! made once, checked in memory, and written in every form; then each form is read and checked in a process of its own,
 //! so that its peak memory is its own. The closing lines fit time = c · nᵏ over all sizes, and decide linearizability of
-//! a log and of a register. Seconds are those that the process spent on a core. Arguments: the sizes in operations;
+//! a log and of a register. It fails if a check leaves anything undecided.
+//! Seconds are those that the process spent on a core. Arguments: the sizes in operations;
 //! without any, histories of a transactional store are measured instead.
 #![expect(clippy::print_stdout, reason = "a benchmark prints its table")]
 #![expect(

@@ -170,8 +170,7 @@ pub(crate) fn all<'c>(ctx: &'c Context<'c>, Detected(detected): Detected<'c>) ->
     );
     let accused =
         of_rules.iter().flat_map(|(_, judged)| judged).flat_map(Judged::accused).collect();
-    let is_whole = of_rules.iter().all(|(_, judged)| judged.is_ok());
-    let impossible = (is_whole && asks_specification(ctx)).then(|| {
+    let impossible = asks_specification(ctx).then(|| {
         par::attempt(|| {
             let refutations = ctx.refutations(&accused);
             let cases = impossible_answer::cases(ctx, &refutations);

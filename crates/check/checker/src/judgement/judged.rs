@@ -133,11 +133,6 @@ impl<'c> Judged<'c> {
         self.whole.violations > 0
     }
 
-    /// Whether no case is a violation, or open.
-    pub(crate) fn is_legal(&self) -> bool {
-        self.decisions.iter().all(|one| one.standing == Standing::Legal)
-    }
-
     /// The judgement on the anomaly. Nothing is documented to allow all cases where one of them is unspecified.
     pub(crate) fn judgement(&self) -> Judgement {
         let is_allowed = |one: &Listed| self.ruling(one.number).judgement == Judgement::Allowed;

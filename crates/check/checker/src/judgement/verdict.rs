@@ -36,13 +36,10 @@ impl<'c> Outcome<'c> {
     ) -> Self {
         let mut outcome = Outcome { anomalies: Vec::new(), analyses: BTreeMap::new(), coverage };
         outcome.note_unstated(ctx);
-        let are_rules_kept = outcome.enter_rules(ctx, of_rules);
+        outcome.enter_rules(ctx, of_rules);
         outcome.note_unshown(ctx);
-        let are_cycles_legal = outcome.enter_cycles(ctx, cycles);
-        // A shrunk history is never valid.
-        if outcome.coverage.reasons.is_empty() || (are_cycles_legal && ctx.history.is_shrunk()) {
-            outcome.enter_specification(ctx, impossible, are_rules_kept && are_cycles_legal);
-        }
+        outcome.enter_cycles(ctx, cycles);
+        outcome.enter_specification(ctx, impossible);
         outcome
     }
 
@@ -81,16 +78,15 @@ impl<'c> Outcome<'c> {
         opaque.into_iter().for_each(|why| coverage.reason("unknown-function", why));
     }
 
-    /// Enters what each rule found. Returns whether all of it is legal.
+    /// Enters what each rule found.
     fn enter_rules(
         &mut self,
         ctx: &Context<'_>,
         all: Vec<(&'static str, Result<Judged<'c>, String>)>,
-    ) -> bool {
-        let (mut is_legal, mut unconfirmed) = (true, Vec::new());
+    ) {
+        let mut unconfirmed = Vec::new();
         for (name, found) in all {
             let found = self.coverage.noted(name, found);
-            is_legal &= found.as_ref().is_some_and(Judged::is_legal);
             if ctx.options.rules.looks_for(name) {
                 unconfirmed.extend(found.iter().flat_map(|found| &found.unsearched));
                 let verdict = found.map_or(Verdict::Unknown, |found| self.enter(ctx, name, found));
@@ -98,12 +94,11 @@ impl<'c> Outcome<'c> {
             }
         }
         self.name_unsearched(ctx, &unconfirmed);
-        is_legal
     }
 
-    /// Judges and enters the cycles, if their search ended. Returns whether all are legal.
-    fn enter_cycles(&mut self, ctx: &Context<'_>, searched: Result<Cycles<'c>, String>) -> bool {
-        let (mut verdict, mut is_legal) = (Verdict::Unknown, true);
+    /// Judges and enters the cycles, if their search ended.
+    fn enter_cycles(&mut self, ctx: &Context<'_>, searched: Result<Cycles<'c>, String>) {
+        let mut verdict = Verdict::Unknown;
         if let Some(Cycles { found, given_up }) = self.coverage.noted("cycles", searched) {
             verdict = if given_up.is_some() { Verdict::Unknown } else { Verdict::Valid };
             for (rule, cases) in found {
@@ -113,33 +108,30 @@ impl<'c> Outcome<'c> {
                     verdict = verdict.and(Verdict::Unknown);
                     continue;
                 };
-                let is_asked = ctx.options.rules.looks_for(found.name());
-                is_legal &= found.is_legal() || (!is_asked && ctx.history.is_shrunk());
-                if is_asked {
+                if ctx.options.rules.looks_for(found.name()) {
                     verdict = verdict.and(self.enter(ctx, "cycles", found));
                 }
             }
             given_up.into_iter().for_each(|why| self.coverage.reason("cycle-search-timeout", why));
         }
         self.analyses.insert("cycles".into(), verdict);
-        is_legal
     }
 
-    /// Enters what the specification says of the topic-partitions that no rule accuses. Only a history that `is_legal` so far has a note
-    /// about those that were not searched.
+    /// Enters what the specification says of the topic-partitions that no rule accuses.
     fn enter_specification(
         &mut self,
         ctx: &Context<'_>,
         found: Option<Result<Judged<'c>, String>>,
-        is_legal: bool,
     ) {
         let name = impossible_answer::RULE.entry.name;
         let Some(found) = found.and_then(|found| self.coverage.noted(name, found)) else {
             return;
         };
-        if is_legal {
-            self.name_unsearched(ctx, &found.unsearched);
-        }
+        // What the specification has no words for needs a note only to qualify a valid verdict.
+        let is_valid = self.coverage.reasons.is_empty() && !self.judged().any(Judged::is_violated);
+        let named =
+            found.unsearched.iter().filter(|(why, _)| is_valid || *why != Unsearched::Unspecified);
+        self.name_unsearched(ctx, &Vec::from_iter(named.copied()));
         if found.whole.count > 0 {
             let verdict = self.enter(ctx, name, found);
             self.analyses.insert(name.into(), verdict);

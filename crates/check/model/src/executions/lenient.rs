@@ -9,34 +9,18 @@ use crate::settings::risks::Rows;
 use perjury_history::IsolationLevel::ReadUncommitted;
 use perjury_history::{Claim, KeyId};
 use perjury_spec::trace::{
-    Ack, Consumer, Destination, Leader, Operation, Outcome, Partition, Producer, Request, Reset,
-    Topic,
+    Ack, Consumer, Leader, Operation, Outcome, Partition, Producer, Request, Reset, Topic,
 };
-use rustc_hash::FxHashSet;
 
 /// Turns the strict trace of a topic-partition into the lenient one. Returns whether the history says enough for there to be one.
 pub(super) fn widen(ctx: &Logs<'_>, (id, name): (KeyId, &str), partition: &mut Partition) -> bool {
     let history = ctx.history;
-    drop_strangers(ctx, partition);
-    let rows = || partition.operations.iter().filter_map(|one| one.completed);
-    let is_timed = |row: usize| {
-        !matches!(history.op(row), Op::Send | Op::Poll | Op::Txn) || history.pair(row).is_some()
-    };
-    if !history.claims.has(Claim::WholeValues)
-        || !ctx.clocks.agree(history, rows())
-        || !rows().all(is_timed)
-    {
+    if !ctx.clocks.agree(history, partition.operations.iter().filter_map(|one| one.completed)) {
         return false;
     }
-    let unclaimed = Claim::ALL.iter().copied().filter(|claim| !history.claims.has(*claim));
-    partition.lacks.extend(unclaimed);
+    partition.lacks.extend(unclaimed(ctx));
     if !history.claims.states(Claim::StartedEmpty) && !begins_with_a_send(partition) {
         partition.lacks.insert(Claim::StartedEmpty);
-    }
-    // A recorder that shows no commit at all may not know that its clients make any.
-    let is_unaware = ctx.observed().commits.is_empty() && !history.claims.states(Claim::AllCommits);
-    if is_unaware || ctx.promises.commits_positions || !ctx.observed().removals.is_empty() {
-        partition.lacks.insert(Claim::AllCommits);
     }
     let weakest = ctx.promises.under(ctx.terms(
         Some(id),
@@ -63,19 +47,16 @@ pub(super) fn widen(ctx: &Logs<'_>, (id, name): (KeyId, &str), partition: &mut P
     true
 }
 
-/// Leaves out the failures of consumers that never had the topic-partition. They commit nothing there.
-fn drop_strangers(ctx: &Logs<'_>, partition: &mut Partition) {
-    let is_use = |one: &&Operation| {
-        !matches!(
-            one.request,
-            Request::Place(_, Destination::Anywhere | Destination::Earlier | Destination::Later)
-        )
-    };
-    if !ctx.promises.subscribes() {
-        let users =
-            FxHashSet::from_iter(partition.operations.iter().filter(is_use).map(|one| one.process));
-        partition.operations.retain(|one| users.contains(&one.process));
-    }
+/// The claims that the lenient reading makes for no topic-partition.
+pub(super) fn unclaimed(ctx: &Logs<'_>) -> impl Iterator<Item = Claim> {
+    let (claims, observed) = (ctx.history.claims, ctx.observed());
+    // A recorder that shows no commit at all may not know that its clients make any.
+    let is_unaware = observed.commits.is_empty() && !claims.states(Claim::AllCommits);
+    let lacks_commits =
+        is_unaware || ctx.promises.commits_positions || !observed.removals.is_empty();
+    let is_lacking =
+        move |claim: &Claim| !claims.has(*claim) || (lacks_commits && *claim == Claim::AllCommits);
+    Claim::ALL.iter().copied().filter(is_lacking)
 }
 
 /// Whether the log's first offset is known to belong to a recorded send. Otherwise older records may have come before.
@@ -109,11 +90,6 @@ fn loosen(ctx: &Logs<'_>, operation: &mut Operation, has_ages: bool) {
                 }
             }
         }
-        Request::Poll(consumer, ..)
-        | Request::Place(consumer, _)
-        | Request::Position(consumer, _) => {
-            *consumer = loose(ctx, *consumer);
-        }
         // An administrator's client does not wait for the markers of transactions.
         Request::Committed(_, isolation, _) => *isolation = ReadUncommitted,
         // Nothing says which replica answered.
@@ -122,11 +98,12 @@ fn loosen(ctx: &Logs<'_>, operation: &mut Operation, has_ages: bool) {
         }
         // The start of a log is not durable before its checkpoint.
         Request::Delete(_) => operation.outcome = Outcome::Unknown,
-        Request::Commit(..) | Request::Beginning(_) | Request::End(..) => {}
+        _ => {}
     }
 }
 
-fn loose(ctx: &Logs<'_>, consumer: Consumer) -> Consumer {
+/// A consumer with every setting that the history leaves open permitting what it can.
+pub(super) fn loose(ctx: &Logs<'_>, consumer: Consumer) -> Consumer {
     let config = &ctx.promises.config;
     // A former leader may name any earlier end.
     let is_earliest = consumer.reset == Reset::Earliest && config.from_beginning == Some(true);

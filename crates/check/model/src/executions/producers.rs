@@ -5,7 +5,6 @@ use crate::rows::RecordKey;
 use perjury_history::{Acks, KeyId, MopRef, ValueId};
 use perjury_spec::trace::{Ack, Datum, Outcome, Producer, Request, Write};
 use rustc_hash::FxHashMap;
-use std::collections::BTreeMap;
 
 /// The record keys, by numbers.
 #[derive(Debug, Default)]
@@ -13,6 +12,8 @@ pub(super) struct Producers {
     numbers: FxHashMap<String, Datum>,
     /// The key with which consumers received a value; none if they received it with several.
     shown: FxHashMap<(KeyId, ValueId), Option<Datum>>,
+    /// The records of one operation. It is kept for its memory.
+    writes: Vec<(KeyId, Write)>,
 }
 
 impl Producers {
@@ -22,7 +23,7 @@ impl Producers {
             return producers;
         }
         traces.ctx.for_each_meta(|id, _, value, meta| {
-            let Some(key) = meta.key.as_ref().filter(|_| traces.all.contains_key(&id)) else {
+            let Some(key) = meta.key.as_ref().filter(|_| traces.name(id).is_some()) else {
                 return;
             };
             let key = Some(producers.number(key));
@@ -49,23 +50,25 @@ impl Producers {
         // A completion need not repeat the invocation's value.
         let told =
             if history.mops(row).next().is_some() { row } else { history.pair(row).unwrap_or(row) };
-        let sends = history.mops(told).filter_map(|mop| match mop {
-            MopRef::Send { key, value, done, offset } => Some((key, value, done, offset)),
-            MopRef::Poll(_) => None,
-        });
-        let sends: Vec<(KeyId, ValueId, bool, Option<i64>)> = sends.collect();
-        if !sends.iter().any(|(id, ..)| traces.all.contains_key(id)) {
+        let sends = || {
+            history.mops(told).filter_map(|mop| match mop {
+                MopRef::Send { key, value, done, offset } => Some((key, value, done, offset)),
+                MopRef::Poll(_) => None,
+            })
+        };
+        if !sends().any(|(id, ..)| traces.name(id).is_some()) {
             return;
         }
         let model = traces.operation(row, Request::Delete(None));
-        let answered = sends.iter().filter(|(_, _, done, _)| *done).count();
         // Of an operation that is no transaction, the outcome counts unless its records were answered differently.
-        let is_divided = 0 < answered && answered < sends.len();
+        let is_divided =
+            sends().any(|(_, _, done, _)| done) && sends().any(|(_, _, done, _)| !done);
         let is_refused =
             model.outcome == Outcome::Fail && model.transaction.is_none() && !is_divided;
-        let (keys, mut shares) = (history.record_key(row), BTreeMap::<KeyId, Vec<Write>>::new());
-        for (place, (id, value, done, offset)) in sends.into_iter().enumerate() {
-            let Some((name, _)) = traces.all.get(&id) else { continue };
+        let may_compact = ctx.promises.config.compacted == Some(true) || ctx.may_be_compacted;
+        let keys = history.record_key(row).filter(|_| may_compact);
+        for (place, (id, value, done, offset)) in sends().enumerate() {
+            let Some(name) = traces.name(id) else { continue };
             let ack = match offset.filter(|offset| *offset >= 0) {
                 _ if is_refused => Ack::None,
                 Some(offset) => Ack::At(offset),
@@ -78,23 +81,21 @@ impl Producers {
                 None => self.shown.get(&(id, value)).copied().flatten(),
             };
             let table = ctx.index.key(id);
-            let is_tombstone = table.slot_of(value).is_some_and(|slot| table.is_tombstone(slot))
-                || history.sends_tombstone(row);
+            let is_tombstone = may_compact
+                && (table.slot_of(value).is_some_and(|slot| table.is_tombstone(slot))
+                    || history.sends_tombstone(row));
             let retention =
-                ctx.promises.retention_of(|| (name.clone(), (model.invoked, usize::MAX)));
+                ctx.promises.retention_of(|| (name.to_owned(), (model.invoked, usize::MAX)));
             let expires = retention.first_row_without(history, model.invoked);
-            shares.entry(id).or_default().push(Write {
-                value: value.0,
-                key,
-                is_tombstone,
-                expires,
-                ack,
-            });
+            self.writes.push((id, Write { value: value.0, key, is_tombstone, expires, ack }));
         }
-        for (id, writes) in shares {
-            let request = Request::Send(producer(traces, row, model.transaction.is_some()), writes);
-            traces.push(id, traces.effect(row, request));
+        let producer = producer(traces, row, model.transaction.is_some());
+        self.writes.sort_by_key(|(id, _)| *id);
+        for share in self.writes.chunk_by(|a, b| a.0 == b.0) {
+            let request = Request::Send(producer, share.iter().map(|(_, write)| *write).collect());
+            traces.push(share[0].0, traces.effect(row, request));
         }
+        self.writes.clear();
     }
 }
 

@@ -1,31 +1,32 @@
 //! Searches for an execution of Kafka that gives all the answers on a topic-partition.
 //!
 //! A rule sees one pattern, and the specification all that happened there. So it can explain a case by moves that no rule thought of, and
-//! refute answers in which no rule finds anything. Each topic-partition has a budget of its own, which grows with it.
+//! refute answers in which no rule finds anything. The result for a topic-partition depends on no other: each has a budget of its own,
+//! which grows with it, and a limit of memory of its own.
 
-use super::traces::Reading;
-use super::translate::traces;
+use super::lenient::unclaimed;
+use super::traces::{Reading, Sink, lacks};
+use super::translate::{traces, translate};
 use crate::excuses::excuse::{Excuse, Need, Ruling};
 use crate::logs::Logs;
-use crate::options::{Contract, Options};
-use crate::par::locked;
+use crate::options::Contract;
+use crate::par::{self, locked};
 use crate::rows::{Op, Recorder};
 use perjury_history::{Claim, KeyId, Kind};
 use perjury_spec::moves::{OLDER_RECORD, UNCLEAN_ELECTION};
 use perjury_spec::trace::Request;
-use perjury_spec::{Decision, Move, Refutation, Trace};
+use perjury_spec::{Decision, Move, Refutation, Replay, Trace, Window};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::{Mutex, OnceLock};
 
 /// The memory of a search for each record of its trace, which has one for the send and one for each poll.
 const RECORD_BYTES: u64 = 350;
-/// How many records a topic-partition may have if it is accused, and if it is not.
-const ACCUSED_MAX: u64 = 6_000_000;
-const OTHERS_MAX: u64 = 1_000_000;
+/// A topic-partition with more records is searched in windows first.
+const SHORT_MAX: u64 = 100_000;
 /// The budget of a search: this many steps, and [`STEPS_EACH`] for each operation and record.
 const STEPS: u64 = 300_000;
-const STEPS_EACH: u64 = 8;
+const STEPS_EACH: u64 = 16;
 
 /// Why the specification has no answer for a topic-partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,11 +78,6 @@ pub fn budget(trace: &Trace) -> u64 {
     STEPS + STEPS_EACH * size.sum::<u64>()
 }
 
-fn records_max(reading: Reading, options: &Options) -> u64 {
-    let most = if reading == Reading::Lenient { OTHERS_MAX } else { ACCUSED_MAX };
-    most.min(options.search_bytes / RECORD_BYTES)
-}
-
 impl<'a> Deref for Executions<'a> {
     type Target = Logs<'a>;
 
@@ -104,19 +100,17 @@ impl<'a> Executions<'a> {
         keys.retain(|id| applies && !all.contains_key(id));
         keys.sort_unstable();
         keys.dedup();
-        self.each_trace(&keys, Reading::Strict, &mut |id, trace| {
-            all.insert(id, trace.map_or_else(Opinion::None, |trace| self.opinion(trace, None)));
-        });
+        let strict = self.with_traces(&keys, Reading::Strict, |trace| self.opinion(trace, None));
+        all.extend(strict.into_iter().map(|(id, found)| (id, found.unwrap_or_else(Opinion::None))));
         // What no execution explains may still have one with another value of a setting that is not stated.
         if let Some(need) = self.unstated() {
             keys.retain(|id| matches!(all[id], Opinion::Refuted));
-            self.each_trace(&keys, Reading::Unstated, &mut |id, trace| {
-                if let Ok(found @ Opinion::Explained { .. }) =
-                    trace.map(|trace| self.opinion(trace, Some(need)))
-                {
+            let opinion = |trace: &Trace| self.opinion(trace, Some(need));
+            for (id, found) in self.with_traces(&keys, Reading::Unstated, opinion) {
+                if let Ok(found @ Opinion::Explained { .. }) = found {
                     all.insert(id, found);
                 }
-            });
+            }
         }
         all.clone()
     }
@@ -125,18 +119,84 @@ impl<'a> Executions<'a> {
     pub fn refutations(&self, accused: &BTreeSet<KeyId>) -> Refutations {
         let used =
             self.index.keys().filter(|(id, key)| key.slots().len() > 0 && !accused.contains(id));
-        let mut all = Vec::new();
-        self.each_trace(
-            &Vec::from_iter(used.map(|(id, _)| id)),
-            Reading::Lenient,
-            &mut |id, trace| match trace.map(|trace| perjury_spec::refute(trace, budget(trace))) {
-                Ok(Decision::Illegal(refutation)) => all.push((id, Ok(refutation))),
-                Ok(Decision::Undecided) => all.push((id, Err(Unsearched::OverBudget))),
-                Ok(_) => {}
-                Err(why) => all.push((id, Err(why))),
-            },
-        );
-        all
+        let used = Vec::from_iter(used.map(|(id, _)| id));
+        let parts = self.options.threads.clamp(1, used.len().max(1));
+        let all = par::map(parts, parts, |part| {
+            self.replay(&Vec::from_iter(used.iter().copied().skip(part).step_by(parts)))
+        });
+        let (mut found, mut windows) = (BTreeMap::new(), BTreeMap::new());
+        for (id, left) in all.into_iter().flatten() {
+            found.insert(id, Err(left.as_ref().err().copied().unwrap_or(Unsearched::TooLarge)));
+            windows.extend(left.ok().map(|own| (id, own)));
+        }
+        let (short, mut long): (Vec<KeyId>, Vec<KeyId>) =
+            windows.keys().partition(|id| self.size(**id) <= SHORT_MAX);
+        self.search_whole(&short, &mut found);
+        let is_open = |result: Option<&Result<Refutation, Unsearched>>| {
+            matches!(result, Some(Err(Unsearched::TooLarge | Unsearched::OverBudget)))
+        };
+        windows.retain(|id, own| !own.is_empty() && is_open(found.get(id)));
+        self.search_windows(windows, &mut found);
+        long.retain(|id| is_open(found.get(id)));
+        self.search_whole(&long, &mut found);
+        found.into_iter().collect()
+    }
+
+    /// Those of these topic-partitions whose obvious executions do not give all answers, with the windows in which they fail.
+    fn replay(&self, keys: &[KeyId]) -> BTreeMap<KeyId, Result<Vec<Window>, Unsearched>> {
+        // Only a whole trace shows whether one clock timed it.
+        if self.clocks.are_several {
+            return keys.iter().map(|id| (*id, Ok(Vec::new()))).collect();
+        }
+        let lacks = BTreeSet::from_iter(lacks(self).into_iter().chain(unclaimed(self)));
+        let sink = |id: &KeyId| {
+            let key = self.index.key(*id);
+            let first =
+                (key.len() > 0).then(|| key.offset_at(0)).into_iter().chain(key.lowest_told).min();
+            let replay =
+                Replay::new(first.unwrap_or(0), key.slots().len().max(key.len()), lacks.clone());
+            (*id, Sink::Replay(Box::new(replay)))
+        };
+        let mut left =
+            BTreeMap::from_iter(keys.iter().map(|id| (*id, Err(Unsearched::Unspecified))));
+        for (id, sink) in translate(self, Reading::Lenient, keys.iter().map(sink)) {
+            let Sink::Replay(replay) = sink else { continue };
+            match replay.finish() {
+                Ok(()) => left.remove(&id),
+                Err(windows) => left.insert(id, Ok(windows)),
+            };
+        }
+        left
+    }
+
+    fn search_whole(
+        &self,
+        keys: &[KeyId],
+        found: &mut BTreeMap<KeyId, Result<Refutation, Unsearched>>,
+    ) {
+        let search = |trace: &Trace| perjury_spec::refute(trace, budget(trace));
+        for (id, decision) in self.with_traces(keys, Reading::Lenient, search) {
+            match decision {
+                Ok(Decision::Illegal(refutation)) => found.insert(id, Ok(refutation)),
+                Ok(Decision::Undecided) => found.insert(id, Err(Unsearched::OverBudget)),
+                Ok(_) => found.remove(&id),
+                Err(why) => found.insert(id, Err(why)),
+            };
+        }
+    }
+
+    /// A window can refute its topic-partition, and cannot explain it.
+    fn search_windows(
+        &self,
+        all: BTreeMap<KeyId, Vec<Window>>,
+        found: &mut BTreeMap<KeyId, Result<Refutation, Unsearched>>,
+    ) {
+        let sinks = all.into_iter().map(|(id, windows)| (id, Sink::Windows(windows)));
+        for (id, sink) in translate(self, Reading::Lenient, sinks) {
+            let Sink::Windows(windows) = sink else { continue };
+            let refutation = windows.into_iter().find_map(|window| window.refute(budget));
+            found.extend(refutation.map(|refutation| (id, Ok(refutation))));
+        }
     }
 
     /// The setting of consumers that the history leaves open. Perjury's are never reset behind its back.
@@ -171,47 +231,40 @@ impl<'a> Executions<'a> {
         }
     }
 
-    /// Passes on the trace of each topic-partition. As many are written together as fit the memory of a search.
-    fn each_trace(
+    /// Does `work` on the whole trace of each topic-partition. As many are written in one pass, and searched at once, as fit the memory
+    /// of a search together.
+    fn with_traces<T: Send>(
         &self,
         keys: &[KeyId],
         reading: Reading,
-        each: &mut dyn FnMut(KeyId, Result<&Trace, Unsearched>),
-    ) {
-        let most = records_max(reading, self.options);
-        if keys.is_empty() || self.least_size() > most {
-            return keys.iter().for_each(|id| each(*id, Err(Unsearched::TooLarge)));
-        }
-        let history = self.history;
-        let moves = history
-            .client_ops(|op| matches!(op, Op::Assign | Op::Subscribe), |kind| kind == Kind::Ok);
-        let common = moves
-            .chain(history.client_ops(|_| true, |kind| matches!(kind, Kind::Fail | Kind::Info)))
-            .count() as u64;
-        let mut batches: Vec<(u64, Vec<KeyId>)> = Vec::new();
+        work: impl Fn(&Trace) -> T + Sync,
+    ) -> Vec<(KeyId, Result<T, Unsearched>)> {
+        let most = self.options.search_bytes / RECORD_BYTES;
+        let (mut done, mut batches) = (Vec::new(), Vec::<(u64, Vec<KeyId>)>::new());
         for &id in keys {
-            let size = self.index.key(id).slots().len() as u64 + self.polled()[id.index()];
+            let size = self.size(id);
             match batches.last_mut() {
-                _ if size > most => each(id, Err(Unsearched::TooLarge)),
-                Some((sum, batch)) if *sum + size + common <= most => {
-                    *sum += size + common;
+                _ if size > most => done.push((id, Err(Unsearched::TooLarge))),
+                Some((sum, batch)) if *sum + size <= most => {
+                    *sum += size;
                     batch.push(id);
                 }
-                _ => batches.push((size + common, vec![id])),
+                _ => batches.push((size, vec![id])),
             }
         }
         for (_, batch) in batches {
             let all = traces(self, reading, batch.iter().copied());
-            batch.into_iter().for_each(|id| each(id, all.get(&id).ok_or(Unsearched::Unspecified)));
+            let one = |at: usize| {
+                (batch[at], all.get(&batch[at]).map(&work).ok_or(Unsearched::Unspecified))
+            };
+            done.extend(par::map(batch.len(), self.options.threads, one));
         }
+        done
     }
 
-    /// How many records each topic-partition counts as having at least.
-    fn least_size(&self) -> u64 {
-        /// What moves a consumer is part of the trace of every topic-partition, at about this fraction of the cost of a record.
-        const EVENTS_PER_RECORD: u64 = 100;
-        let events = self.history.len() as u64;
-        events.saturating_mul(self.history.keys_len() as u64) / EVENTS_PER_RECORD
+    /// How many records the trace of a topic-partition has.
+    fn size(&self, id: KeyId) -> u64 {
+        self.index.key(id).slots().len() as u64 + self.polled()[id.index()]
     }
 
     /// How many records were polled from each topic-partition.

@@ -8,10 +8,9 @@ use crate::rows::{Field, HIGH_WATERMARK, LAST_STABLE, Op};
 use crate::settings::promises::Promises;
 use perjury_history::IsolationLevel::{ReadCommitted, ReadUncommitted};
 use perjury_history::{Acks, Claim, KeyId, Kind, Process};
-use perjury_spec::trace::{
-    Ack, Destination, Leader, Operation, Outcome, Partition, Request, Topic, Trace,
-};
-use std::collections::{BTreeMap, BTreeSet};
+use perjury_spec::trace::{Ack, Leader, Operation, Outcome, Partition, Request, Topic};
+use perjury_spec::{Replay, Window};
+use std::collections::BTreeSet;
 
 /// How to fill in what a history does not say.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,12 +25,39 @@ pub enum Reading {
     Lenient,
 }
 
+/// What becomes of the operations on a topic-partition.
+pub(super) enum Sink {
+    Whole(Partition),
+    Replay(Box<Replay>),
+    Windows(Vec<Window>),
+}
+
+impl Sink {
+    /// Those that it keeps.
+    pub(super) fn partitions(&mut self) -> Vec<&mut Partition> {
+        match self {
+            Sink::Whole(partition) => vec![partition],
+            Sink::Replay(_) => Vec::new(),
+            Sink::Windows(all) => all.iter_mut().map(|window| &mut window.partition).collect(),
+        }
+    }
+}
+
+/// The trace of one topic-partition, while it is written.
+pub(super) struct Draft {
+    pub(super) name: String,
+    pub(super) sink: Sink,
+    /// The claims that may not hold for it.
+    pub(super) doubted: BTreeSet<Claim>,
+}
+
 /// The traces of some topic-partitions, while they are written.
 pub(super) struct Traces<'c> {
     pub(super) ctx: &'c Logs<'c>,
     pub(super) reading: Reading,
-    /// Each with its name. One that turns out to be beyond the specification is taken out.
-    pub(super) all: BTreeMap<KeyId, (String, Trace)>,
+    pub(super) begins_by_age: bool,
+    /// By their ids. One that turns out to be beyond the specification is taken out.
+    all: Vec<Option<Box<Draft>>>,
 }
 
 pub(super) fn topic(ctx: &Logs<'_>, id: KeyId, name: &str) -> Topic {
@@ -86,33 +112,6 @@ pub(super) fn lacks(ctx: &Logs<'_>) -> BTreeSet<Claim> {
     Claim::ALL.iter().copied().filter(is_lacking).collect()
 }
 
-/// Leaves out the assigns of other topic-partitions to a consumer that has no business here before or after.
-pub(super) fn drop_absences(ctx: &Logs<'_>, partition: &mut Partition) {
-    let mut kept = vec![true; partition.operations.len()];
-    let ended = |row: Option<usize>, op: Op, kind: Kind| {
-        row.is_some_and(|row| ctx.history.op(row) == op && ctx.history.kind(row) == kind)
-    };
-    // For each process, whether it was here since its last assign, and else the assigns that matter if it comes.
-    let mut stints: BTreeMap<u32, (bool, Vec<usize>)> = BTreeMap::new();
-    for (at, one) in partition.operations.iter().enumerate() {
-        let (was_here, assigns) = stints.entry(one.process).or_default();
-        let is_elsewhere = matches!(one.request, Request::Place(_, Destination::Elsewhere));
-        kept[at] = *was_here || !is_elsewhere;
-        if ended(one.completed, Op::Assign, Kind::Ok) {
-            *was_here = false;
-            assigns.clear();
-        }
-        if is_elsewhere {
-            assigns.push(at);
-        } else if !ended(one.completed, Op::Crash, Kind::Info) {
-            *was_here = true;
-            assigns.drain(..).for_each(|at| kept[at] = true);
-        }
-    }
-    let mut kept = kept.into_iter();
-    partition.operations.retain(|_| kept.next() == Some(true));
-}
-
 /// A log that had an end before the first send, or begins with a record that nobody sent, was not empty, unless the recorder insists.
 pub(super) fn note_older_records(ctx: &Logs<'_>, partition: &mut Partition) {
     let sends = partition.operations.iter().filter(|one| matches!(one.request, Request::Send(..)));
@@ -155,7 +154,47 @@ pub fn outcome(ctx: &Records<'_>, row: usize) -> Outcome {
     }
 }
 
-impl Traces<'_> {
+impl<'c> Traces<'c> {
+    pub(super) fn new(
+        ctx: &'c Logs<'c>,
+        reading: Reading,
+        sinks: impl Iterator<Item = (KeyId, Sink)>,
+    ) -> Self {
+        let mut all = Vec::from_iter((0..ctx.index.keys_len()).map(|_| None));
+        for (id, sink) in sinks {
+            all[id.index()] =
+                Some(Box::new(Draft { name: ctx.key(id), sink, doubted: BTreeSet::new() }));
+        }
+        Traces { ctx, reading, begins_by_age: ctx.begins_by_age(), all }
+    }
+
+    pub(super) fn keys(&self) -> Vec<KeyId> {
+        (0..).zip(&self.all).filter(|(_, draft)| draft.is_some()).map(|(id, _)| KeyId(id)).collect()
+    }
+
+    pub(super) fn into_drafts(self) -> impl Iterator<Item = (KeyId, Draft)> {
+        (0..).zip(self.all).filter_map(|(id, draft)| Some((KeyId(id), *draft?)))
+    }
+
+    /// The name of a topic-partition, if its trace is among these.
+    #[inline]
+    pub(super) fn name(&self, id: KeyId) -> Option<&str> {
+        self.all[id.index()].as_ref().map(|draft| draft.name.as_str())
+    }
+
+    /// The operations on a topic-partition so far, if all are kept.
+    pub(super) fn operations(&self, id: KeyId) -> &[Operation] {
+        match self.all[id.index()].as_deref() {
+            Some(Draft { sink: Sink::Whole(partition), .. }) => &partition.operations,
+            _ => &[],
+        }
+    }
+
+    /// The specification has no words for what happened on this topic-partition.
+    pub(super) fn give_up(&mut self, id: KeyId) {
+        self.all[id.index()] = None;
+    }
+
     /// The operation whose last row this is, with a request. One without an invocation may have begun at any time.
     pub(super) fn operation(&self, row: usize, request: Request) -> Operation {
         let (history, promises) = (self.ctx.history, self.ctx.promises);
@@ -192,16 +231,26 @@ impl Traces<'_> {
         }
     }
 
-    /// Notes that a claim may not hold for any of the topic-partitions.
-    pub(super) fn doubt(&mut self, claim: Claim) {
-        for (_, trace) in self.all.values_mut() {
-            trace.partitions[0].lacks.insert(claim);
+    /// Notes that a claim may not hold for a topic-partition.
+    pub(super) fn doubt(&mut self, id: KeyId, claim: Claim) {
+        if let Some(draft) = &mut self.all[id.index()] {
+            draft.doubted.insert(claim);
         }
     }
 
     pub(super) fn push(&mut self, id: KeyId, operation: Operation) {
-        if let Some((_, trace)) = self.all.get_mut(&id) {
-            trace.partitions[0].operations.push(operation);
+        let history = self.ctx.history;
+        let lacks_invocation = |row: usize| {
+            history.pair(row).is_none() && matches!(history.op(row), Op::Send | Op::Poll | Op::Txn)
+        };
+        if self.reading == Reading::Lenient && operation.completed.is_some_and(lacks_invocation) {
+            return self.give_up(id);
+        }
+        match self.all[id.index()].as_mut().map(|draft| &mut draft.sink) {
+            Some(Sink::Whole(partition)) => partition.operations.push(operation),
+            Some(Sink::Replay(replay)) => replay.add(&operation),
+            Some(Sink::Windows(all)) => all.iter_mut().for_each(|window| window.add(&operation)),
+            None => {}
         }
     }
 

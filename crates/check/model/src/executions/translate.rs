@@ -1,14 +1,12 @@
-//! Writes the traces of topic-partitions in one pass over the rows.
+//! Writes the traces of topic-partitions in one pass over the rows, in time that is linear in the history.
 
 use super::consumers::Consumers;
-use super::lenient::widen;
 use super::producers::Producers;
-use super::traces::{
-    Reading, Traces, drop_absences, lacks, note_faults, note_older_records, topic,
-};
+use super::traces::{Reading, Sink, Traces, lacks, note_faults, note_older_records, topic};
+use super::{final_read, lenient};
 use crate::logs::Logs;
 use crate::rows::{Recorder, unplaced_keys};
-use perjury_history::{KeyId, Kind};
+use perjury_history::{Claim, KeyId, Kind};
 use perjury_spec::trace::{Partition, Trace};
 use std::collections::BTreeMap;
 
@@ -18,23 +16,34 @@ pub fn traces(
     reading: Reading,
     keys: impl Iterator<Item = KeyId>,
 ) -> BTreeMap<KeyId, Trace> {
-    let history = ctx.history;
+    let all = translate(ctx, reading, keys.map(|id| (id, Sink::Whole(Partition::default()))));
+    let trace = |(id, sink)| match sink {
+        Sink::Whole(partition) => Some((id, Trace { partitions: vec![partition] })),
+        _ => None,
+    };
+    all.into_iter().filter_map(trace).collect()
+}
+
+/// Gives each of these topic-partitions its operations, and returns those for which the specification has the words, ascending.
+pub(super) fn translate(
+    ctx: &Logs<'_>,
+    reading: Reading,
+    sinks: impl Iterator<Item = (KeyId, Sink)>,
+) -> Vec<(KeyId, Sink)> {
+    let (history, is_lenient) = (ctx.history, reading == Reading::Lenient);
     // Printed logs have no invocations, and neither members of share groups nor separate aborts are specified.
-    if history.recorder == Recorder::Printed || ctx.promises.shares || ctx.promises.aborts_apart {
-        return BTreeMap::new();
+    if history.recorder == Recorder::Printed
+        || ctx.promises.shares
+        || ctx.promises.aborts_apart
+        || (is_lenient && !history.claims.has(Claim::WholeValues))
+    {
+        return Vec::new();
     }
-    let is_plain = |id: &KeyId| {
-        !ctx.around.is_recreated(&ctx.key(*id)) && unplaced_keys(history, *id).is_empty()
-    };
-    let empty = |id: KeyId| {
-        let name = ctx.key(id);
-        let partition =
-            Partition { topic: topic(ctx, id, &name), lacks: lacks(ctx), operations: Vec::new() };
-        (id, (name, Trace { partitions: vec![partition] }))
-    };
-    let mut traces = Traces { ctx, reading, all: keys.filter(is_plain).map(empty).collect() };
-    if traces.all.is_empty() {
-        return BTreeMap::new();
+    let is_plain =
+        |id: KeyId| !ctx.around.is_recreated(&ctx.key(id)) && unplaced_keys(history, id).is_empty();
+    let mut traces = Traces::new(ctx, reading, sinks.filter(|(id, _)| is_plain(*id)));
+    if traces.keys().is_empty() {
+        return Vec::new();
     }
     let (mut producers, mut consumers) = (Producers::new(&traces), Consumers::new(ctx));
     for row in history.client_ops(|_| true, |_| true) {
@@ -44,14 +53,19 @@ pub fn traces(
         }
     }
     consumers.add_answers(&mut traces);
+    final_read::add(&mut traces, &consumers.read_to);
+    consumers.finish(&mut traces);
     traces.add_bounds();
-    let finished = |(id, (name, mut trace)): (KeyId, (String, Trace))| {
-        note_faults(ctx, (id, &name), &mut trace.partitions[0]);
-        drop_absences(ctx, &mut trace.partitions[0]);
-        note_older_records(ctx, &mut trace.partitions[0]);
-        let is_kept =
-            reading != Reading::Lenient || widen(ctx, (id, &name), &mut trace.partitions[0]);
-        is_kept.then_some((id, trace))
-    };
-    traces.all.into_iter().filter_map(finished).collect()
+    let lacks = lacks(ctx);
+    let finished = traces.into_drafts().filter_map(|(id, mut draft)| {
+        let is_kept = draft.sink.partitions().into_iter().all(|partition| {
+            (partition.topic, partition.lacks) =
+                (topic(ctx, id, &draft.name), &lacks | &draft.doubted);
+            note_faults(ctx, (id, &draft.name), partition);
+            note_older_records(ctx, partition);
+            !is_lenient || lenient::widen(ctx, (id, &draft.name), partition)
+        });
+        is_kept.then_some((id, draft.sink))
+    });
+    finished.collect()
 }

@@ -162,3 +162,16 @@ pub(super) fn transactions(script: &mut Script, rounds: u64) {
         script.poll_pairs(1, output, vec![[2 * n, n]]);
     }
 }
+
+/// Each partition of a topic has its own member, which commits by itself and then fails. Any of them may have had any partition.
+pub(super) fn failing_members(script: &mut Script, members: u64) {
+    script.config["auto_commit"] = true.into();
+    for (member, key) in (1..=members).map(|n| (n, format!("orders-{n}"))) {
+        script.fields = json!({});
+        script.send(&key, 0..2);
+        script.fields = json!({"group": "billing"});
+        script.call(member, "subscribe", json!(["orders"]));
+        script.poll(member, &key, 0..2);
+        script.fail(member, "poll", json!([["poll"]]), "_TRANSPORT");
+    }
+}

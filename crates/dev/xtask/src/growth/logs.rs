@@ -176,3 +176,28 @@ pub(super) fn many_findings(script: &mut Script, findings: u64) {
         script.poll(1, KEY, (100 * n..100 * (n + 1)).filter(|at| at % 100 != 50));
     }
 }
+
+/// One consumer reads one partition after the other, and a poll fails in each.
+pub(super) fn many_partitions(script: &mut Script, partitions: u64) {
+    for key in (0..partitions).map(|n| format!("orders-{n}")) {
+        script.send(&key, 0..2);
+        script.call(1, "assign", json!([key]));
+        script.poll(1, &key, 0..2);
+        script.fail(1, "poll", json!([["poll"]]), "_TRANSPORT");
+    }
+}
+
+/// A record without an offset that nobody read defeats the replay, so the whole partition is searched. Each consumer that fails leaves a
+/// position that it may have committed.
+pub(super) fn long_search(script: &mut Script, records: u64) {
+    script.config["auto_commit"] = true.into();
+    script.fields = json!({"group": "billing"});
+    for at in 0..records {
+        script.send("orders-0", [at]);
+        script.call(1 + at, "assign", json!(["orders-0"]));
+        script.fail(1 + at, "poll", json!([["poll"]]), "_TRANSPORT");
+        script.poll(1 + at, "orders-0", [at]);
+    }
+    let sent = |value| json!([["send", "orders-0", value]]);
+    script.ok(0, "send", sent(json!(records)), sent(json!([null, records])));
+}
