@@ -7,22 +7,31 @@ use perjury_history::History;
 use perjury_report::promise::{Lack, Promise, PromiseResult};
 use serde_json::{Value, json};
 
-/// A history with acks=all and idempotence unless `settings` differ. Each operation has its process, function, outcome and value.
-fn history(settings: &Value, operations: &[(u32, &str, &str, Value)]) -> History {
-    let mut config = json!({"acks": "all", "idempotence": true, "sub_via": ["assign"]});
-    config.as_object_mut().unwrap().extend(settings.as_object().unwrap().clone());
-    let mut text =
-        json!({"perjury": "history", "format": "1.0", "config": config}).to_string() + "\n";
+/// The rows of operations, each given by its process, function, outcome and value.
+fn rows(operations: &[(u32, &str, &str, Value)]) -> Vec<Value> {
     let rows = operations.iter().flat_map(|(process, f, outcome, value)| {
         let asked = if *f == "poll" { json!([["poll"]]) } else { value.clone() };
         [("invoke", asked), (*outcome, value.clone())]
             .map(|(kind, value)| json!({"process": process, "type": kind, "f": f, "value": value}))
     });
-    for (index, mut row) in rows.enumerate() {
+    rows.collect()
+}
+
+/// A history with a row every 10 ms, and with acks=all and idempotence unless `settings` differ.
+fn history_of(settings: &Value, rows: Vec<Value>) -> History {
+    let mut config = json!({"acks": "all", "idempotence": true, "sub_via": ["assign"]});
+    config.as_object_mut().unwrap().extend(settings.as_object().unwrap().clone());
+    let mut text =
+        json!({"perjury": "history", "format": "1.0", "config": config}).to_string() + "\n";
+    for (index, mut row) in rows.into_iter().enumerate() {
         (row["index"], row["time"]) = (json!(index), json!(index * 10_000_000));
         text += &format!("{row}\n");
     }
     perjury_history::formats::read_any(text.as_bytes(), "history.jsonl", None).unwrap()
+}
+
+fn history(settings: &Value, operations: &[(u32, &str, &str, Value)]) -> History {
+    history_of(settings, rows(operations))
 }
 
 /// Sends of these values to `t-0`, each at the offset of the same number.
@@ -193,4 +202,40 @@ fn an_open_case_leaves_its_promise_untested() {
         }
     }
     assert!(seen >= 5, "only {seen} open cases");
+}
+
+#[test]
+fn a_late_end_txn_tests_atomicity_only_with_kip_890_and_inside_a_later_transaction() {
+    let atomicity = |version: i16, arrived_ms: i64| {
+        let fault = |phase: &str| {
+            let value = json!({"fault": 0, "phase": phase, "nodes": [1], "witnessed": true});
+            json!({"process": "nemesis", "type": "info", "f": "late-request", "api": "EndTxn", "value": value})
+        };
+        let request = json!({"process": 0, "committed": true, "sent": 25_000_000, "arrived": arrived_ms * 1_000_000});
+        let seen = json!({"what": "late-ends", "requests": [request], "version": version});
+        let all = [
+            vec![fault("inject"), fault("injected")],
+            rows(&[(0, "txn", "ok", sends(&[0, 1]))]),
+            vec![fault("heal")],
+            // It is open from 50 ms to 60 ms.
+            rows(&[(0, "txn", "ok", sends(&[3, 4])), (1, "poll", "ok", poll(&[0, 1, 3, 4]))]),
+            vec![fault("healed")],
+            vec![
+                json!({"process": "cluster", "type": "info", "f": "client-witness", "value": seen}),
+            ],
+        ];
+        let settings = json!({"transactional": true, "isolation_level": "read_committed"});
+        let report = support::judge(&history_of(&settings, all.concat()));
+        let result = &report.promises[Promise::AtomicTransactions];
+        format!("{}: {}", result.word(), result.grounds())
+    };
+    assert_eq!(atomicity(3, 55), "not promised: With a late EndTxn without KIP-890.");
+    assert_eq!(
+        atomicity(5, 45),
+        "not tested: No late EndTxn met a later transaction of its producer."
+    );
+    assert_eq!(
+        atomicity(5, 55),
+        "kept: 2 committed transactions of several records that were read back."
+    );
 }

@@ -5,6 +5,7 @@ use perjury_history::{Event, Header, HistoryBuilder};
 use perjury_report::catalogue::Rules;
 use perjury_report::catalogue::published::System;
 use perjury_report::harm;
+use perjury_report::promise::{Promise, PromiseResult};
 use perjury_report::report::{Report, Verdict};
 use perjury_sequences::{Departure, Edit, Model, Space, Step, Trigger, edited};
 use serde_json::{Value, from_value, json};
@@ -351,5 +352,17 @@ fn a_broker_that_never_started_has_not_crashed() {
     let began =
         json!({"process": "cluster", "type": "info", "f": "sequences", "value": {"what": "space"}});
     assert_eq!(report_of_rows(System::default(), vec![down.clone()]).verdict, Verdict::Unknown);
-    assert_eq!(report_of_rows(System::default(), vec![began, down]).verdict, Verdict::Invalid);
+    let crashed = report_of_rows(System::default(), vec![began, down]);
+    assert_eq!(crashed.verdict, Verdict::Invalid);
+    assert_eq!(crashed.promises.in_brief(), "Broken: stable brokers. 18 were not tested.");
+    let why = crashed.promises[Promise::CorrectAnswers].grounds();
+    assert_eq!(why, "A crash of a broker ended the search.");
+}
+
+#[test]
+fn a_refused_request_is_no_occasion_for_a_wrong_answer() {
+    let [again, _] = create(&json!({}));
+    let refused = [again, json!({"error": "TOPIC_ALREADY_EXISTS"})];
+    let result = report(&[(None, vec![create(&json!({})), refused])]).promises;
+    assert_eq!(result[Promise::CorrectAnswers], PromiseResult::held(Promise::CorrectAnswers, 31));
 }
