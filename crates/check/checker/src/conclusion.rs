@@ -1,28 +1,28 @@
 //! The last stage of a check: the figures, the examples, the verdict and its sentences.
 
-use crate::causes::Causes;
-use crate::examples;
-use crate::facts::outages::Outages;
-use crate::facts::walk::Lag;
-use crate::facts::{Context, availability, counts};
+use crate::causes::{self, Causes};
+use crate::context::Context;
+use crate::figures::{availability, counts};
 use crate::finding::Finding;
-use crate::judgement::Outcome;
 use crate::judgement::answer::{self, Allowances};
 use crate::judgement::coverage::CoverageCheck;
 use crate::judgement::explain::SummaryWriter;
-use crate::judgement::{conclude, confidence, goals, open, results};
+use crate::judgement::{Outcome, conclude, confidence, goals, open, results};
 use crate::ledger::{Fates, Ledger};
 use crate::listed::Checked;
 use crate::options::{Model, Options};
-use crate::par::attempt;
-use crate::report::{Anomaly, Availability, Counts, Judgement};
-use crate::report::{ContractReport, RealtimeLag, Report, Verdict};
+use crate::report::{
+    Anomaly, Availability, ContractReport, Counts, Judgement, RealtimeLag, Report, Verdict,
+};
 use crate::rules::RULES;
 use crate::subject::{Fit, Overview, Subject};
-use crate::{causes, general, names};
+use crate::{examples, general, names};
 use perjury_history::Claim;
 use perjury_history::printed::FileAccount;
 use perjury_linear::Budget;
+use perjury_model::consumers::walk::Lag;
+use perjury_model::par::attempt;
+use perjury_model::producers::outages::Outages;
 use perjury_report::transaction_version;
 use std::collections::BTreeMap;
 
@@ -145,7 +145,7 @@ fn judge_other(
     report: &mut Report,
     coverage: &mut CoverageCheck,
 ) {
-    let Subject { history, options, .. } = subject;
+    let Subject { raw: history, options, .. } = subject;
     let open = match fit.model {
         _ if !fit.is_judged => {
             report.contract.name = names::NO_CONTRACT.into();
@@ -182,7 +182,7 @@ fn blank(
     coverage: &CoverageCheck,
     asked: &Options,
 ) -> Report {
-    let Subject { history, around, promises, options } = subject;
+    let Subject { history, around, promises, options, .. } = subject;
     let mut report = Report {
         contract: ContractReport {
             name: options.contract.as_str().into(),
@@ -191,7 +191,7 @@ fn blank(
             options: asked.words(),
             ..ContractReport::default()
         },
-        files: FileAccount::all(&history.header),
+        files: FileAccount::all(&subject.raw.header),
         counts,
         availability: availability::measure(history, around, &Outages::default()),
         ..Report::blank(model.as_str(), history.operations(), history.len() as u64)
@@ -236,7 +236,7 @@ fn finish(
         }
     }
     report.goals =
-        coverage.guarded("goals", || goals::measure(history, &report)).unwrap_or_default();
+        coverage.guarded("goals", || goals::measure(subject.raw, &report)).unwrap_or_default();
     let unbroken =
         ctx.map(|ctx| attempt(|| results::unbroken(ctx, &report, writer.allowances, &coverage)));
     let unbroken =

@@ -1,8 +1,8 @@
 //! What a prover returns.
 
 use super::chain;
-use crate::facts::reach::Reach;
 use crate::finding::Link;
+use crate::reach::Reach;
 use perjury_report::catalogue::causes::Cause;
 
 /// The result of a proof.

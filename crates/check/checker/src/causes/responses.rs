@@ -2,12 +2,12 @@
 
 use super::case::CaseToExplain;
 use super::proof::Proof;
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach};
+use crate::context::Context;
 use crate::finding::{Link, Step};
-use crate::observations::RecordedResponse;
+use crate::reach::{Damage, Reach};
 use crate::words;
-use perjury_history::responses::Defect;
+use perjury_model::rows::RecordedResponse;
+use perjury_model::values::responses::Defect;
 use perjury_report::catalogue::causes::{self, Cause};
 
 fn cause_of(defect: Defect) -> Option<&'static Cause> {

@@ -1,25 +1,23 @@
 //! Sorts every case, and every damaged record of the ledger, into the first finding that proves its cause, or else into the first that may have it.
 
 use super::case::is_about_records;
-use super::membership;
 use super::proof::Proof;
 use super::search::{self, Witness};
-use super::{reads, wire};
-use crate::cold::Order;
-use crate::facts::Context;
-use crate::facts::fates::Damaged;
-use crate::facts::index::Slot;
-use crate::facts::reach::{Damage, Reached, Reaches, Subject};
+use super::{membership, reads, wire};
+use crate::context::Context;
 use crate::judgement::judged::{Judged, Listed, Selection};
 use crate::ledger::Fates;
 use crate::names;
-use crate::observations::Op;
 use crate::phrases::OF_LOSS;
-use perjury_report::catalogue::causes::{self, Cause, Source};
-
+use crate::reach::{Damage, Reached, Reaches, Subject};
 use crate::rules::Unit;
-use perjury_history::{KeyId, Kind};
-use perjury_model::stored::StoredRecord;
+use perjury_model::brokers::stored::StoredRecord;
+use perjury_model::cold::Order;
+use perjury_model::fates::ledger::Damaged;
+use perjury_model::records::Slot;
+use perjury_model::rows::Op;
+use perjury_model::values::{KeyId, Kind};
+use perjury_report::catalogue::causes::{self, Cause, Source};
 use perjury_report::harm::{Harm, signature_without_error};
 use std::collections::{BTreeMap, BTreeSet};
 

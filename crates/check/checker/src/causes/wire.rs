@@ -5,14 +5,14 @@ use super::case::CaseToExplain;
 use super::proof::Proof;
 use crate::catalogue::clients::THE_CLIENT;
 use crate::catalogue::recovery::{STUCK_CONSUMER, STUCK_GROUP};
-use crate::facts::Context;
-use crate::facts::reach::{Damage, Reach, Subject};
+use crate::context::Context;
 use crate::finding::{Link, Step};
 use crate::judgement::judged::Judged;
 use crate::names;
-use crate::observations::Op;
-use perjury_history::witness::{Difference, Mismatch};
-use perjury_history::{KeyId, Scalar};
+use crate::reach::{Damage, Reach, Subject};
+use perjury_model::rows::Op;
+use perjury_model::values::witness::{Difference, Mismatch};
+use perjury_model::values::{KeyId, Scalar};
 use perjury_report::catalogue::causes::{self, Cause, Source};
 
 /// What a difference can lead to.

@@ -1,14 +1,14 @@
 //! How often each promise could have broken in a way that the history would show. [`Promise::occasion`] has the words for each count.
 
-use crate::facts::Context;
-use crate::facts::index::{KeyIndex, Slot};
-use crate::observations::{time_lookups, writes_count};
+use crate::context::Context;
 use crate::report::Report;
 use crate::rules::zombie_write;
 use perjury_history::printed::Remark;
 use perjury_history::{Kind, MopRef};
 use perjury_model::Period;
-use perjury_model::faults::Fault;
+use perjury_model::brokers::faults::Fault;
+use perjury_model::records::{KeyIndex, Slot};
+use perjury_model::rows::time_lookups;
 use perjury_report::promise::Promise;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,7 +46,8 @@ fn records_among_others(ctx: &Context<'_>) -> u64 {
 
 /// Clients do not tell of their retries, so a send counts if its outcome was unknown or a fault could have made it retry.
 fn disturbed_sends(ctx: &Context<'_>) -> usize {
-    let mut spans = Vec::from_iter(ctx.model.faults.tests(Period::ALWAYS).flat_map(disturbed_rows));
+    let mut spans =
+        Vec::from_iter(ctx.cluster.faults.tests(Period::ALWAYS).flat_map(disturbed_rows));
     spans.sort_unstable();
     // With the highest last row so far, one search tells whether a send overlaps any span.
     let mut highest = 0;
@@ -93,7 +94,7 @@ fn transactions<'c>(
     outcome: fn(Kind) -> bool,
 ) -> impl Iterator<Item = usize> + 'c {
     let has_any = ctx.promises.config.transactional == Some(true);
-    ctx.history.client_rows(move |f| has_any && writes_count(f) && ctx.promises.atomic(f), outcome)
+    ctx.history.client_ops(move |op| has_any && op.writes() && ctx.promises.atomic(op), outcome)
 }
 
 fn whole_transactions(ctx: &Context<'_>) -> usize {
@@ -158,7 +159,7 @@ fn last_values(ctx: &Context<'_>) -> usize {
 /// An answer is judged by the records of its topic-partition.
 fn answers_about_offsets(ctx: &Context<'_>) -> usize {
     let has_records = |key: &str| ctx.key_named(key).is_some_and(|id| ctx.index.key(id).len() > 0);
-    let ends = ctx.observed().ends.iter().filter(|one| one.figures.iter().any(Option::is_some));
+    let ends = ctx.ends.iter().filter(|one| one.figures.iter().any(Option::is_some));
     ends.filter(|one| has_records(&one.key)).count()
         + time_lookups(ctx.history).iter().filter(|one| has_records(one.key)).count()
 }
@@ -166,7 +167,7 @@ fn answers_about_offsets(ctx: &Context<'_>) -> usize {
 /// The witnessed faults that were healed, and that clients had to outlast.
 fn healed_faults<'c>(ctx: &'c Context<'_>) -> impl Iterator<Item = &'c Fault> {
     let first = ctx.index.data_completions().next().map(|row| ctx.began(row));
-    ctx.model
+    ctx.cluster
         .faults
         .tests(Period::ALWAYS)
         .filter(move |fault| first.is_some() && fault.healed_in > first)
@@ -192,14 +193,13 @@ fn outputs(ctx: &Context<'_>) -> usize {
 }
 
 fn inspected_deletions(ctx: &Context<'_>) -> usize {
-    let (observed, read) = (ctx.observed(), ctx.around.final_read.as_ref());
+    let read = ctx.around.final_read.as_ref();
     let mut asked = BTreeMap::new();
-    for answer in observed.ends.iter().filter(|answer| answer.beginning.is_some()) {
+    for answer in ctx.ends.iter().filter(|answer| answer.beginning.is_some()) {
         let last = asked.entry(&answer.key).or_insert(answer.invoked);
         *last = answer.invoked.max(*last);
     }
-    let confirmed =
-        observed.deletions.iter().filter(|one| one.ended.is_some() && one.below > Some(0));
+    let confirmed = ctx.deletions.iter().filter(|one| one.ended.is_some() && one.below > Some(0));
     confirmed
         .filter(|one| {
             let read = read.filter(|read| read.reached.contains_key(&one.key));

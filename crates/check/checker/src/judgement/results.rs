@@ -4,8 +4,7 @@ use super::answer::{Allowances, weak_settings};
 use super::coverage::CoverageCheck;
 use super::occasions;
 use crate::catalogue::{self, Clause, recovery::UNREADABLE_LOG};
-use crate::facts::Context;
-use crate::facts::excuse::Need;
+use crate::context::Context;
 use crate::finding::Finding;
 use crate::ledger::Place;
 use crate::options::Budgets;
@@ -13,6 +12,7 @@ use crate::phrases::configuration;
 use crate::report::{Judgement, Report};
 use perjury_history::recovery::Task;
 use perjury_history::{Claim, IsolationLevel};
+use perjury_model::excuses::excuse::Need;
 use perjury_report::harm;
 use perjury_report::promise::{Breach, Damage, Lack, Promise, PromiseResult, Results};
 use std::collections::BTreeMap;
@@ -92,7 +92,7 @@ fn further_setting(ctx: &Context<'_>, promise: Promise, has_cases: bool) -> Opti
 }
 
 fn has_late_ends(ctx: &Context<'_>) -> bool {
-    ctx.model.faults.delaying("EndTxn").next().is_some()
+    ctx.cluster.faults.delaying("EndTxn").next().is_some()
 }
 
 /// The cases of a promise's anomalies that do harm and are no violations.
@@ -136,7 +136,7 @@ fn undecided(
         (Lack::NoOccasion, "No consumer is known to use read_committed.")
     } else if is_of_transactions
         && has_late_ends(ctx)
-        && !ctx.transactions().have_met_late_request(ctx.model)
+        && !ctx.transactions().have_met_late_request(ctx.cluster)
     {
         (Lack::NoOccasion, "No late EndTxn met a later transaction of its producer.")
     } else {

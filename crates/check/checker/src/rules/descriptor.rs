@@ -3,12 +3,12 @@
 use super::cases::Case;
 use super::kept::Cases;
 use crate::catalogue::Entry;
-use crate::facts::Context;
-use crate::facts::premises::Premise;
-use crate::facts::reach::Damage;
-use crate::facts::terms::Since;
-use crate::observations::Recording;
-use perjury_history::Claim;
+use crate::context::Context;
+use crate::reach::Damage;
+use perjury_model::logs::terms::Since;
+use perjury_model::records::Premise;
+use perjury_model::rows::Recording;
+use perjury_model::values::Claim;
 
 /// The rule of one anomaly.
 #[derive(Clone, Copy)]

@@ -6,8 +6,8 @@
 //! after as many confirmed releases as the limit, or with a count that did not rise after a confirmed release.
 
 use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
-use crate::facts::Context;
-use crate::facts::sharing::{self, Shared};
+use crate::context::Context;
+use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
 use perjury_spec::share::Breach;
 
@@ -25,7 +25,7 @@ pub(super) const RULE: Rule = Rule {
 
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
-    for (Shared { key, offset, sent, .. }, breach, excuse) in sharing::breaches(ctx) {
+    for (Shared { key, offset, sent, .. }, breach, excuse) in share_groups::breaches(ctx) {
         let (released, one) = match breach {
             Breach::BeyondLimit(one) => (None, one),
             Breach::Uncounted(released, one) => (Some(released), one),
@@ -44,7 +44,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             if released.is_some() { case.promise(first) } else { case.send(first) }.breach(poll)
         },
         move |(key, offset, [first, poll], released, count), _| {
-            let (limit, poll) = (sharing::limits(ctx).deliveries, ctx.op(poll));
+            let (limit, poll) = (share_groups::limits(ctx).deliveries, ctx.op(poll));
             let before = match released {
                 Some(own) => format!("was released by {} with the delivery count {own}", ctx.op(first)),
                 None => format!("had used up its deliveries (group.share.delivery.count.limit={limit})"),

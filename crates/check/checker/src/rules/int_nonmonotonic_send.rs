@@ -9,8 +9,8 @@
 
 use super::{Cases, Clock, Confirmation, Damage, Definite, Premise, Rule, Since, jumps};
 use crate::catalogue::order;
-use crate::facts::Context;
-use perjury_history::Claim;
+use crate::context::Context;
+use perjury_model::values::Claim;
 
 pub(super) const RULE: Rule = Rule {
     entry: &order::INT_NONMONOTONIC_SEND,

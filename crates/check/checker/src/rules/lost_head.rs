@@ -8,15 +8,15 @@
 
 use super::{About, Case, Cases, Clock, Confirmation, Damage, Description, Rule, Since, Tally};
 use crate::catalogue::durability;
-use crate::facts::Context;
-use crate::facts::elections::Reach;
-use crate::facts::fates::{Damaged, Proof};
-use crate::facts::index::Slot;
-use crate::facts::losses::wrote_all;
-use crate::facts::premises::OF_LOSS;
-use crate::facts::retention::{Beginning, Shown};
+use crate::context::Context;
 use crate::words::capital;
-use perjury_history::KeyId;
+use perjury_model::fates::ledger::Damaged;
+use perjury_model::fates::losses::wrote_all;
+use perjury_model::fates::reads::Proof;
+use perjury_model::logs::elections::Reach;
+use perjury_model::logs::starts::{Beginning, Shown};
+use perjury_model::records::{OF_LOSS, Slot};
+use perjury_model::values::KeyId;
 use rustc_hash::FxHashSet;
 
 pub(super) const RULE: Rule = Rule {
