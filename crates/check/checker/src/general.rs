@@ -1,16 +1,15 @@
 //! Which model a history is judged by, and what that model cannot judge. `perjury_objects` checks the histories that are not Kafka's.
 
-use crate::catalogue;
-use crate::judgement::Judge;
 use crate::options::{Model, Options};
 use crate::report::{ReasonDetail, Report};
-use crate::words;
+use crate::{catalogue, words};
 use perjury_history::{Claims, F, History, Kind, wellformed};
 use perjury_linear::Budget;
 use perjury_model::rows::{FaultTimeline, Op, Recorder, Recording, has_failed};
 use perjury_objects::elle::{self, Workload};
 use perjury_objects::linearizable::{self, ModelName};
 use perjury_objects::{Asked, Object, function, how_to_name, models_that_know, unknown_value};
+use perjury_rules::judgement::contract::Judge;
 
 pub(crate) use perjury_objects::{failed_unanswered, numbers_as_text};
 

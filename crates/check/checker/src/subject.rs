@@ -1,22 +1,23 @@
 //! The first stage of a check: a history, what it is held to, and what can be said of it before any rule runs.
 
 use crate::catalogue::{self, Entry};
-use crate::context::Context;
 use crate::figures::counts;
 use crate::figures::survey::Survey;
-use crate::judgement::coverage::{self, CoverageCheck};
-use crate::judgement::{Judge, values};
+use crate::general;
 use crate::options::{Budgets, Model, Options};
-use crate::report::Counts;
-use crate::report::{ReasonDetail, RuleReport};
-use crate::rules::RULES;
-use crate::{general, names};
+use crate::report::{Counts, ReasonDetail, RuleReport};
+use crate::verdict::coverage::{self, CoverageCheck};
+use crate::verdict::values;
 use perjury_history::History;
 use perjury_model::cold::Order;
 use perjury_model::logs::terms::Terms;
 use perjury_model::par::{self, attempt};
 use perjury_model::rows::{self, FaultTimeline, Recording};
 use perjury_model::settings::promises::Promises;
+use perjury_rules::context::Context;
+use perjury_rules::judgement::contract::Judge;
+use perjury_rules::names;
+use perjury_rules::table::RULES;
 
 /// A history, and what it is held to.
 pub(crate) struct Subject<'h> {
