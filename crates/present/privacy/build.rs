@@ -9,7 +9,8 @@ use std::{fs, io};
 
 /// The crates that write or read what is in a history or a report.
 const CRATES: &str = "\
-    core/history core/report core/secrets check/app-checker check/checker check/linear check/model check/objects check/sequences \
+    core/history core/report core/secrets check/app-checker check/causes check/checker check/linear check/model check/objects \
+    check/rules check/sequences \
     record/app record/cluster record/explorer record/testbed record/wire record/worker present/privacy present/render \
     operate/campaign operate/reader operate/run operate/store";
 

@@ -1,23 +1,25 @@
 //! Turns a history into a report: history, model, cases, judgement, causes, report. [`run`] has the whole way.
 
 use crate::catalogue::published::System;
-use crate::causes;
 use crate::conclusion::{self, Figures, Stages};
-use crate::context::Context;
 use crate::guesses::{self, Guess};
-use crate::judgement::judged::Judged;
-use crate::judgement::{Outcome, judge};
 use crate::ledger::DamagedRecord;
 use crate::listed::Checked;
 use crate::options::Options;
 use crate::report::{ContractReport, Report};
-use crate::rules::{RULES, Rule, cycles};
 use crate::subject::Subject;
+use crate::verdict::Outcome;
 use perjury_history::printed::FileAccount;
 use perjury_history::{Claims, History};
 use perjury_linear::{Budget, Limits};
 use perjury_model::par::{self, attempt};
 use perjury_model::rows;
+use perjury_rules::context::Context;
+use perjury_rules::detectors::transactions::cycles;
+use perjury_rules::judgement::judge;
+use perjury_rules::judgement::judged::Judged;
+use perjury_rules::rule::Rule;
+use perjury_rules::table::RULES;
 
 /// Checks a history.
 ///
@@ -97,7 +99,7 @@ fn run(
     // Causes: proofs sort the cases and the damaged records into findings.
     let figures = attempt(|| Figures::measure(model));
     let fates = figures.as_ref().map(Figures::fates).unwrap_or_default();
-    let causes = attempt(|| causes::find(model, outcome.judged().collect(), fates));
+    let causes = attempt(|| perjury_causes::find(model, outcome.judged().collect(), fates));
 
     // Report: the verdict, and sentences for the cases that are listed.
     let stages = Stages { counts: overview.counts, outcome, figures, causes };
@@ -147,7 +149,7 @@ fn of_effects(history: &History, options: &Options) -> Option<Report> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judgement::coverage::CoverageCheck;
+    use crate::verdict::coverage::CoverageCheck;
     use perjury_sim::Defect;
     use std::sync::Mutex;
 

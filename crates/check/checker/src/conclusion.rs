@@ -1,22 +1,20 @@
 //! The last stage of a check: the figures, the examples, the verdict and its sentences.
 
-use crate::causes::{self, Causes};
-use crate::context::Context;
 use crate::figures::{availability, counts};
 use crate::finding::Finding;
-use crate::judgement::answer::{self, Allowances};
-use crate::judgement::coverage::CoverageCheck;
-use crate::judgement::explain::SummaryWriter;
-use crate::judgement::{Outcome, conclude, confidence, goals, open, results};
 use crate::ledger::{Fates, Ledger};
 use crate::listed::Checked;
 use crate::options::{Model, Options};
 use crate::report::{
     Anomaly, Availability, ContractReport, Counts, Judgement, RealtimeLag, Report, Verdict,
 };
-use crate::rules::RULES;
 use crate::subject::{Fit, Overview, Subject};
-use crate::{examples, general, names};
+use crate::verdict::answer::{self, Allowances};
+use crate::verdict::coverage::CoverageCheck;
+use crate::verdict::explain::SummaryWriter;
+use crate::verdict::{Outcome, conclude, confidence, goals, open, results};
+use crate::{examples, general};
+use perjury_causes::Causes;
 use perjury_history::Claim;
 use perjury_history::printed::FileAccount;
 use perjury_linear::Budget;
@@ -24,6 +22,9 @@ use perjury_model::consumers::walk::Lag;
 use perjury_model::par::attempt;
 use perjury_model::producers::outages::Outages;
 use perjury_report::transaction_version;
+use perjury_rules::context::Context;
+use perjury_rules::names;
+use perjury_rules::table::RULES;
 use std::collections::BTreeMap;
 
 /// What was measured, whatever the verdict.
@@ -161,14 +162,7 @@ fn judge_other(
             general::transactions(history, workload, options, budget, report)
         }),
         Model::Linearizable(name) => coverage.guarded("linearizability", || {
-            general::decide(
-                history,
-                name,
-                &subject.contract(),
-                budget,
-                options.examples_max,
-                report,
-            )
+            general::decide(history, name, &subject.contract(), budget, options, report)
         }),
     };
     open.into_iter().flatten().for_each(|reason| coverage.reason(&reason.code, reason.message));
@@ -251,7 +245,7 @@ pub(crate) fn unexamined(report: &Report) -> Vec<Finding> {
             && !report.findings.iter().any(|f| f.is_about(name))
     };
     let unproved = |(name, cases): (&str, &Anomaly)| {
-        Finding::new(name, cases.judgement, cases.listed(), causes::UNPROVED.to_owned())
+        Finding::new(name, cases.judgement, cases.listed(), perjury_causes::UNPROVED.to_owned())
     };
     report.by_severity().into_iter().filter(is_open).map(unproved).collect()
 }

@@ -1,14 +1,13 @@
 //! Writes the examples of a report. This comes last, and only for the cases that are listed.
 
-use crate::causes;
-use crate::context::Context;
-use crate::judgement::judged::{Judged, Listed};
 use crate::report::{Anomaly, Example, Judgement, Owner};
-use crate::rules::description::{Description, Lookup, NearFault, Particulars, SENT_TO};
-use crate::sentences::faults::FaultPhrases;
 use crate::words;
 use perjury_model::recovery::elections::ms;
 use perjury_model::rows::FIGURES;
+use perjury_rules::case::{Description, Lookup, NearFault, Particulars, SENT_TO};
+use perjury_rules::context::Context;
+use perjury_rules::judgement::judged::{Judged, Listed};
+use perjury_rules::sentences::faults::FaultPhrases;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
@@ -84,7 +83,9 @@ fn completed(ctx: &Context<'_>, judged: &Judged<'_>, one: &Listed, mut text: Str
     }
     // A fault that was aimed at another topic-partition is named by what it did to this one.
     let near = one.description.fault.as_ref().zip(one.description.partition.as_deref());
-    match near.and_then(|(near, key)| Some((near, causes::seen_from(ctx, key, &near.fault)?))) {
+    match near
+        .and_then(|(near, key)| Some((near, perjury_causes::seen_from(ctx, key, &near.fault)?)))
+    {
         Some((near, own)) => text.replace(&near.fault.phrase(), &own.phrase()),
         None => text,
     }

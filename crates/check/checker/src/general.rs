@@ -1,16 +1,15 @@
 //! Which model a history is judged by, and what that model cannot judge. `perjury_objects` checks the histories that are not Kafka's.
 
-use crate::catalogue;
-use crate::judgement::Judge;
 use crate::options::{Model, Options};
 use crate::report::{ReasonDetail, Report};
-use crate::words;
+use crate::{catalogue, words};
 use perjury_history::{Claims, F, History, Kind, wellformed};
 use perjury_linear::Budget;
 use perjury_model::rows::{FaultTimeline, Op, Recorder, Recording, has_failed};
 use perjury_objects::elle::{self, Workload};
 use perjury_objects::linearizable::{self, ModelName};
 use perjury_objects::{Asked, Object, function, how_to_name, models_that_know, unknown_value};
+use perjury_rules::judgement::contract::Judge;
 
 pub(crate) use perjury_objects::{failed_unanswered, numbers_as_text};
 
@@ -154,14 +153,14 @@ pub(crate) fn decide(
     model: ModelName,
     judge: &Judge<'_>,
     budget: &mut dyn Budget,
-    examples_max: usize,
+    options: &Options,
     report: &mut Report,
 ) -> Vec<ReasonDetail> {
-    let object = match judge.options.model {
+    let object = match options.model {
         Some(_) => Object::Chosen(model),
         None => Object::Recognised(model),
     };
-    let asked = Asked { examples_max, ..asked(history, judge.options) };
+    let asked = asked(history, options);
     let rule = judge.rule(&catalogue::models::NONLINEARIZABLE).rule;
     perjury_objects::check_objects(history, object, &asked, rule, budget, report)
 }

@@ -2,12 +2,12 @@
 
 use crate::graph::Findings;
 use crate::options::Options;
-use crate::rules::dependencies::{self, KafkaOptions};
 use perjury_history::History;
 use perjury_linear::Budget;
 use perjury_model::records::Index;
 use perjury_model::rows;
 use perjury_model::settings::promises::Promises;
+use perjury_rules::detectors::transactions::dependencies::{self, KafkaOptions};
 
 /// Finds the cycles of a Kafka history. Vertices are the rows of completed sends, polls and txns.
 pub fn find_kafka(history: &History, options: &KafkaOptions, budget: &mut dyn Budget) -> Findings {

@@ -49,11 +49,9 @@
 //! # Ok::<(), serde_json::Error>(())
 //! ```
 //!
-//! # Layers
-//! The *catalogue* of `perjury_report` names and explains the anomalies. *Observations* are what a history says, as types, and what its recorder
-//! guarantees. *Facts* are what they show, independent of any rule. A *rule* takes facts and
-//! returns the cases of its anomaly. The *judgement* decides which cases the contract prohibits,
-//! and whether the history shows enough. *Causes* are proved for the judged cases. Each layer imports only from earlier ones; `cargo xtask tidy` enforces this.
+//! # The way of a check
+//! `perjury_model` reconstructs what happened. `perjury_rules` finds the cases of each anomaly in that model and judges them.
+//! `perjury_causes` sorts the judged cases into findings. This crate calls them in that order, concludes, and writes the report.
 //!
 //! # Other crates
 //! [`check`] hands histories that are not Kafka's to `perjury_objects`, and those of applications to `perjury_app_checker`.
@@ -67,28 +65,22 @@
 //! No I/O, no clock, no randomness, no async. The same history produces the same bytes, whatever the number of threads.
 #![warn(clippy::disallowed_methods)]
 
-mod causes;
 mod check;
 mod conclusion;
-mod context;
 mod examples;
 mod figures;
 mod general;
 pub mod graph;
 mod guesses;
 mod judged;
-mod judgement;
 mod kafka_cycles;
 mod listed;
-mod names;
 mod options;
-mod reach;
-mod rules;
-mod sentences;
 mod shrink;
 mod specified;
 mod stream;
 mod subject;
+mod verdict;
 
 use perjury_report::{catalogue, phrases, words};
 
@@ -100,9 +92,9 @@ pub use kafka_cycles::find_kafka;
 pub use options::{Budgets, Contract, Model, Options};
 pub use perjury_linear::{Budget, Exhausted, Limits};
 pub use perjury_report::{finding, ledger, report};
+pub use perjury_rules::detectors::transactions::dependencies::KafkaOptions;
 pub use perjury_spec::Decision;
 pub use report::{Calibrated, Judgement, ReasonDetail, Report, Verdict};
-pub use rules::dependencies::KafkaOptions;
 pub use shrink::{Progress, ShrinkError, Shrunk, shrink};
 pub use specified::decisions;
 pub use stream::{Live, LiveOptions, LiveViolation, Status, Stream};

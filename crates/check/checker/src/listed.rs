@@ -1,8 +1,8 @@
 //! The cases that a report lists, as shrinking and the choice between guesses compare them.
 
 use crate::report::{Example, Report};
-use crate::rules::description::{Description, Particulars};
 use perjury_history::Scalar;
+use perjury_rules::case::{Description, Particulars};
 use serde_json::Value;
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! The options of a check.
 
 use crate::catalogue::Rules;
-use crate::catalogue::log::IMPOSSIBLE_ANSWER;
 use perjury_history::{Claim, Configuration, SubVia, UnknownClaim};
 use perjury_objects::elle::{Workload, consistency_models};
 use perjury_objects::linearizable::ModelName;
@@ -143,9 +142,16 @@ impl Options {
         self
     }
 
-    /// Whether the topic-partitions that nothing accuses are to be searched for an execution.
-    pub(crate) fn asks_for_search(&self) -> bool {
-        self.contract == Contract::Kafka && self.rules.looks_for(IMPOSSIBLE_ANSWER.name)
+    /// Those that bear on the rules.
+    pub(crate) fn of_rules(&self) -> perjury_rules::options::Options {
+        let &Options { contract, ww_deps, examples_max, threads, .. } = self;
+        perjury_rules::options::Options {
+            contract,
+            rules: self.rules.clone(),
+            ww_deps,
+            examples_max,
+            threads,
+        }
     }
 
     /// The part that the model depends on.

@@ -1,22 +1,23 @@
 //! The first stage of a check: a history, what it is held to, and what can be said of it before any rule runs.
 
 use crate::catalogue::{self, Entry};
-use crate::context::Context;
 use crate::figures::counts;
 use crate::figures::survey::Survey;
-use crate::judgement::coverage::{self, CoverageCheck};
-use crate::judgement::{Judge, values};
+use crate::general;
 use crate::options::{Budgets, Model, Options};
-use crate::report::Counts;
-use crate::report::{ReasonDetail, RuleReport};
-use crate::rules::RULES;
-use crate::{general, names};
+use crate::report::{Counts, ReasonDetail, RuleReport};
+use crate::verdict::coverage::{self, CoverageCheck};
+use crate::verdict::values;
 use perjury_history::History;
 use perjury_model::cold::Order;
 use perjury_model::logs::terms::Terms;
 use perjury_model::par::{self, attempt};
 use perjury_model::rows::{self, FaultTimeline, Recording};
 use perjury_model::settings::promises::Promises;
+use perjury_rules::context::Context;
+use perjury_rules::judgement::contract::Judge;
+use perjury_rules::names;
+use perjury_rules::table::RULES;
 
 /// A history, and what it is held to.
 pub(crate) struct Subject<'h> {
@@ -26,6 +27,7 @@ pub(crate) struct Subject<'h> {
     pub(crate) around: FaultTimeline,
     pub(crate) promises: Promises,
     pub(crate) options: Options,
+    of_rules: perjury_rules::options::Options,
     of_model: perjury_model::options::Options,
 }
 
@@ -56,16 +58,16 @@ impl<'h> Subject<'h> {
         };
         let options = Options { rules: asked.rules.among(is_shown), ..asked.clone() };
         let promises = Promises::new(&history, &around, &of_model).strongest();
-        Subject { raw, history, around, promises, options, of_model }
+        Subject { raw, history, around, promises, of_rules: options.of_rules(), options, of_model }
     }
 
     pub(crate) fn facts(&self) -> Context<'_> {
-        let Subject { history, around, promises, options, of_model, .. } = self;
-        Context::new(perjury_model::Model::new(history, around, promises, of_model), options)
+        let Subject { history, around, promises, of_rules, of_model, .. } = self;
+        Context::new(perjury_model::Model::new(history, around, promises, of_model), of_rules)
     }
 
     pub(crate) fn contract(&self) -> Judge<'_> {
-        Judge { promises: &self.promises, options: &self.options }
+        Judge { promises: &self.promises, options: &self.of_rules }
     }
 
     /// `doubt` says why nothing can be judged, if the caller knows that.

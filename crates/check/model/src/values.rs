@@ -1,8 +1,8 @@
 //! The plain values of a history that the model's answers contain.
 
 pub use perjury_history::{
-    Claim, Configuration, IsolationLevel, KeyId, Kind, MopRef, Process, RecordsRef, ReplicaStep,
-    Scalar, StoredEpoch, SubVia,
+    Acks, Claim, Configuration, IsolationLevel, KeyId, Kind, MopRef, Process, RecordsRef,
+    ReplicaStep, Scalar, StoredEpoch, SubVia,
 };
 
 /// What the reader of printed files noted.

@@ -1,102 +1,83 @@
-//! Which modules of a crate may import which: the checker has layers, and other crates have no cycles.
+//! Which modules of a crate may import which: a check reads in one direction, and some other crates have no cycles either.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// The crates between whose top-level modules no cycle of imports is allowed.
-const WITHOUT_CYCLES: [&str; 5] =
-    ["record/app", "record/cluster", "dev/sim", "operate/store", "record/testbed"];
-
-/// The folder of the checker's sources.
-pub(crate) const SOURCES: &str = "crates/check/checker/src";
-
-/// The modules of each layer, lowest first. A module may import from its own layer and from lower ones.
-const LAYERS: [(&str, &[&str]); 9] = [
-    (
-        "the catalogue",
-        &[
-            "catalogue",
-            "details",
-            "finding",
-            "ledger",
-            "names",
-            "report",
-            "par",
-            "phrases",
-            "words",
-        ],
-    ),
-    ("the algorithms", &["cold", "graph"]),
-    ("the options", &["options"]),
-    ("the observations", &["observations"]),
-    ("the facts", &["facts"]),
-    ("the rules", &["rules"]),
-    ("the judgement", &["judgement"]),
-    ("the causes", &["causes"]),
-    ("the checks", &["check", "general", "guesses", "judged", "shrink", "specified", "stream"]),
+/// The crates without cycles of imports, each with the depth down to which that holds of its modules.
+const WITHOUT_CYCLES: [(&str, usize); 8] = [
+    ("check/model", ANY_DEPTH),
+    ("check/rules", ANY_DEPTH),
+    ("check/causes", ANY_DEPTH),
+    ("record/app", 1),
+    ("record/cluster", 1),
+    ("dev/sim", 1),
+    ("operate/store", 1),
+    ("record/testbed", 1),
 ];
 
-/// The modules that may list all faults: they describe a run, or measure the time around each fault. Others ask the model a question.
-const READERS_OF_THE_TIMELINE: [&str; 5] = [
-    "facts::availability",
-    "facts::outages",
-    "judgement",
-    "rules::availability_gap",
-    "rules::slow_election",
-];
+const ANY_DEPTH: usize = usize::MAX;
 
-/// The forbidden imports of this file. Files outside the checker have none, nor has its root, which names all modules.
+/// The sources that know a history only by its model.
+pub(crate) const AFTER_THE_MODEL: [&str; 2] = ["crates/check/rules/src", "crates/check/causes/src"];
+
+/// The rules that may list all faults, since they measure the time around each. Others ask the model a question.
+const READERS_OF_THE_TIMELINE: [&str; 2] = ["availability_gap", "slow_election"];
+
+/// Where a rule or a prover reaches back to the history, or ahead to the report's examples.
 pub(crate) fn breaches(file: &Path, text: &str) -> Vec<String> {
-    let Some(module) = module(SOURCES, file) else { return Vec::new() };
-    let Some(own) = layer(&module[0]) else {
-        return vec![format!(
-            "{SOURCES}/{} belongs to no layer: name it in xtask's layers.rs",
-            module[0]
-        )];
+    let Some(module) = AFTER_THE_MODEL.iter().find_map(|sources| module(sources, file)) else {
+        return Vec::new();
     };
-    let mut breaches = Vec::new();
-    let may_list_faults =
-        READERS_OF_THE_TIMELINE.iter().any(|own| module.join("::").starts_with(own));
-    if text.contains(".timeline()") && !may_list_faults {
-        breaches
-            .push(format!("{} lists all faults: ask the model a question instead", file.display()));
-    }
-    for (line, path) in imports(text) {
-        let Some(target) = root_module(&module, &path) else { continue };
-        if layer(&target).is_some_and(|layer| layer > own) {
-            let (of, from) = (LAYERS[own].0, layer(&target).map_or("", |layer| LAYERS[layer].0));
-            breaches.push(format!(
-                "{}:{line}: {path} is part of {from}, which {of} may not import",
-                file.display()
-            ));
-        }
-    }
-    breaches
+    let may_list_faults = module.iter().any(|own| READERS_OF_THE_TIMELINE.contains(&own.as_str()));
+    let code = code(text);
+    let names = |name: &str| code.split(|c| !is_of_name(c)).any(|word| word == name);
+    let all = [
+        (
+            code.contains(".timeline()") && !may_list_faults,
+            "lists all faults: ask the model a question instead",
+        ),
+        (names("perjury_history"), "uses the history: ask the model instead"),
+        (names("Example"), "names an example: take the case's Description instead"),
+    ];
+    all.iter().filter(|(is, _)| *is).map(|(_, what)| format!("{} {what}", file.display())).collect()
 }
 
-/// The cycles between the top-level modules of the crates that must have none. `read` returns a file's text.
+/// The cycles between the modules of the crates that must have none. `read` returns a file's text.
 pub(crate) fn cycles(files: &[PathBuf], read: impl Fn(&Path) -> String) -> Vec<String> {
     let mut breaches = Vec::new();
-    for name in WITHOUT_CYCLES {
+    for (name, depth) in WITHOUT_CYCLES {
         let sources = format!("crates/{name}/src");
-        let mut imported: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-        for file in files {
-            let Some(module) = module(&sources, file) else { continue };
-            let targets = imports(&read(file))
-                .into_iter()
-                .filter_map(|(_, path)| root_module(&module, &path));
-            imported
-                .entry(module[0].clone())
-                .or_default()
-                .extend(targets.filter(|to| *to != module[0]));
+        let modules = BTreeMap::from_iter(
+            files.iter().filter_map(|file| Some((module(&sources, file)?, file))),
+        );
+        let mut edges = Vec::new();
+        for (own, file) in &modules {
+            let children = modules.keys().filter(|other| other[..other.len() - 1] == own[..]);
+            for mut path in imports(own, children, &read(file)) {
+                while !path.is_empty() && !modules.keys().any(|known| known.starts_with(&path)) {
+                    path.pop();
+                }
+                edges.extend((!path.is_empty()).then_some([own.clone(), path]));
+            }
         }
-        let cycle = in_cycles(imported);
-        if !cycle.is_empty() {
-            breaches.push(format!(
-                "{sources}: these modules import one another in a cycle: {}",
-                cycle.join(", ")
-            ));
-        }
+        // Folders may form a cycle although their files form none.
+        let deepest = modules.keys().map(Vec::len).max().unwrap_or_default();
+        let cycle = (1..=depth.min(deepest))
+            .map(|depth| {
+                let mut imported = BTreeMap::<String, BTreeSet<String>>::new();
+                for edge in &edges {
+                    let [from, to] =
+                        edge.each_ref().map(|path| path[..depth.min(path.len())].join("::"));
+                    if from != to {
+                        imported.entry(from).or_default().insert(to);
+                    }
+                }
+                in_cycles(imported)
+            })
+            .find(|cycle| !cycle.is_empty());
+        breaches.extend(cycle.map(|cycle| {
+            format!("{sources}: these modules import one another in a cycle: {}", cycle.join(", "))
+        }));
     }
     breaches
 }
@@ -119,7 +100,7 @@ fn in_cycles(mut imported: BTreeMap<String, BTreeSet<String>>) -> Vec<String> {
     }
 }
 
-/// The path of a source file's module below the crate's root: `["facts", "losses"]`. `None` for the root itself, and for files
+/// The path of a source file's module below the crate's root: `["fates", "losses"]`. `None` for the root itself, and for files
 /// outside `sources`.
 pub(crate) fn module(sources: &str, file: &Path) -> Option<Vec<String>> {
     let inside = file.strip_prefix(sources).ok()?.with_extension("");
@@ -131,64 +112,80 @@ pub(crate) fn module(sources: &str, file: &Path) -> Option<Vec<String>> {
     (!parts.is_empty()).then_some(parts)
 }
 
-fn layer(module: &str) -> Option<usize> {
-    LAYERS.iter().position(|(_, modules)| modules.contains(&module))
+fn is_of_name(c: char) -> bool {
+    c.is_alphanumeric() || c == '_'
 }
 
-/// Every path into the crate with the number of its line, one for each name of a group (`crate::{a, b::c}`). Comments and the
-/// tests at the end of a file are left out.
-fn imports(text: &str) -> Vec<(usize, String)> {
+/// The text without its comments and the tests at its end.
+fn code(text: &str) -> String {
     let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-    let is_left_out = |line: &str| line.trim_start().starts_with("//");
-    let code: Vec<&str> =
-        code.lines().map(|line| if is_left_out(line) { "" } else { line }).collect();
-    let code = code.join("\n");
+    Vec::from_iter(code.lines().filter(|line| !line.trim_start().starts_with("//"))).join("\n")
+}
+
+/// Every path into the crate in the text of the module `own`, from the crate's root. What it only exports of its children is left out.
+fn imports<'m>(
+    own: &[String],
+    children: impl Iterator<Item = &'m Vec<String>>,
+    text: &str,
+) -> Vec<Vec<String>> {
+    let (code, children) = (code(text), Vec::from_iter(children.filter_map(|child| child.last())));
     let mut found = Vec::new();
-    let mut from = 0;
-    while let Some(at) = ["crate::", "super::"].iter().filter_map(|p| code[from..].find(p)).min() {
-        let start = from + at;
-        let line = code[..start].matches('\n').count() + 1;
-        let mut end = start;
-        while code[end..].starts_with("crate::") || code[end..].starts_with("super::") {
-            end += "crate::".len();
+    for (at, _) in code.match_indices("::") {
+        let before = code[..at].trim_end_matches(is_of_name);
+        let first = &code[before.len()..at];
+        let is_child = first == "self" || children.iter().any(|child| *child == first);
+        let line = before.rsplit('\n').next().unwrap_or_default();
+        let is_exported = is_child && line.starts_with("pub") && line.ends_with(" use ");
+        if before.ends_with("::")
+            || is_exported
+            || !(is_child || ["crate", "super"].contains(&first))
+        {
+            continue;
         }
-        let prefix = &code[start..end];
-        found.extend(names(&code[end..]).into_iter().map(|name| (line, format!("{prefix}{name}"))));
-        from = end;
+        for path in paths(&mut &code[before.len()..]) {
+            let mut whole = own.to_vec();
+            for part in path {
+                match part {
+                    "crate" => whole.clear(),
+                    "super" => drop(whole.pop()),
+                    "self" => {}
+                    name => whole.push(name.to_owned()),
+                }
+            }
+            found.push(whole);
+        }
     }
     found
 }
 
-/// The first names of what follows `crate::`: one, or those of a group in braces.
-fn names(rest: &str) -> Vec<String> {
-    let name = |text: &str| -> String {
-        text.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
-    };
-    let Some(group) = rest.strip_prefix('{') else { return vec![name(rest)] };
-    let (mut depth, mut names, mut start) = (0, Vec::new(), 0);
-    for (at, c) in group.char_indices() {
-        match c {
-            '{' => depth += 1,
-            '}' if depth > 0 => depth -= 1,
-            '}' | ',' if depth == 0 => {
-                names.push(name(&group[start..at]));
-                start = at + 1;
-                if c == '}' {
-                    break;
-                }
+/// Takes a path from the beginning of `rest`. A group in braces makes several of it.
+fn paths<'t>(rest: &mut &'t str) -> Vec<Vec<&'t str>> {
+    if let Some(group) = rest.strip_prefix('{') {
+        let mut all = Vec::new();
+        *rest = group;
+        loop {
+            *rest = rest.trim_start();
+            all.extend(paths(rest));
+            let Some(end) = rest.find([',', '}']) else { return all };
+            let is_last = rest[end..].starts_with('}');
+            *rest = &rest[end + 1..];
+            if is_last {
+                return all;
             }
-            _ => {}
         }
     }
-    names.retain(|name| !name.is_empty());
-    names
-}
-
-/// The top-level module that a path in this module refers to; `None` if the path stays within the module.
-fn root_module(module: &[String], path: &str) -> Option<String> {
-    let supers = path.matches("super::").count();
-    let name = path.rsplit("::").next()?.to_owned();
-    (path.starts_with("crate::") || supers == module.len()).then_some(name)
+    let (name, after) = rest.split_at(rest.find(|c| !is_of_name(c)).unwrap_or(rest.len()));
+    *rest = after;
+    let Some(more) = after.strip_prefix("::") else {
+        return Vec::from_iter((!name.is_empty()).then(|| vec![name]));
+    };
+    *rest = more;
+    let tails = paths(rest);
+    if tails.is_empty() {
+        vec![vec![name]]
+    } else {
+        tails.into_iter().map(|tail| [vec![name], tail].concat()).collect()
+    }
 }
 
 #[cfg(test)]
@@ -196,54 +193,55 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cause_may_not_list_all_faults() {
-        let count = |file: &str| {
-            breaches(&Path::new(SOURCES).join(file), "ctx.model.faults.timeline()").len()
+    fn rules_and_causes_see_only_the_model_and_typed_cases() {
+        let count =
+            |file: &str, text: &str| breaches(&Path::new("crates/check").join(file), text).len();
+        for text in [
+            "ctx.cluster.faults.timeline()",
+            "use perjury_history::History;",
+            "fn f(one: &Example) {}",
+        ] {
+            assert_eq!(count("causes/src/loss.rs", text), 1, "{text}");
+            assert_eq!(count("rules/src/detectors/loss/lost_write.rs", text), 1, "{text}");
+            assert_eq!(count("checker/src/examples.rs", text), 0, "{text}");
+            assert_eq!(count("causes/src/loss.rs", &format!("// {text}\n#[cfg(test)]\n{text}")), 0);
+        }
+        assert_eq!(count("rules/src/detectors/progress/slow_election.rs", "faults.timeline()"), 0);
+    }
+
+    /// The modules that are in a cycle if the crate of the causes has these files.
+    fn cycle(texts: &[(&str, &str)]) -> Option<String> {
+        let files =
+            Vec::from_iter(texts.iter().map(|(name, _)| Path::new(AFTER_THE_MODEL[1]).join(name)));
+        let read = |file: &Path| {
+            texts[files.iter().position(|one| one == file).expect("a file")].1.to_owned()
         };
-        assert_eq!([count("causes/loss.rs"), count("judgement/story.rs")], [1, 0]);
-    }
-
-    fn of(file: &str, text: &str) -> Vec<String> {
-        breaches(&Path::new(SOURCES).join(file), text)
+        Some(cycles(&files, read).pop()?.rsplit(": ").next()?.to_owned())
     }
 
     #[test]
-    fn imports_go_down() {
-        let text = "use crate::facts::Context;\nuse crate::{catalogue::Entry, report};\nuse super::Found;\n";
-        assert_eq!(of("rules/lost_write.rs", text), Vec::<String>::new());
-        assert_eq!(of("lib.rs", "pub use crate::rules::Found;"), Vec::<String>::new());
+    fn cycles_are_seen_inside_folders_between_folders_and_through_groups() {
+        let (parent, other) =
+            (("a/mod.rs", "pub use one::One;"), ("a/two.rs", "use super::one::One;"));
+        assert_eq!(cycle(&[parent, ("a/one.rs", ""), other]), None);
+        let back = ("a/one.rs", "use crate::{\n    b::{self, B as C},\n    a::{two::*},\n};");
+        assert_eq!(cycle(&[parent, back, other]).as_deref(), Some("a::one, a::two"));
+        let files = [
+            parent,
+            ("a/one.rs", ""),
+            ("a/two.rs", "use crate::b::B;"),
+            ("b.rs", "fn f() { crate::a::one::f() }"),
+        ];
+        assert_eq!(cycle(&files).as_deref(), Some("a, b"));
     }
 
     #[test]
-    fn an_import_that_goes_up_is_named_with_its_line() {
-        let text = "//! crate::rules\n\nuse crate::rules::Found;\n";
+    fn a_parent_may_export_what_imports_it_but_not_call_it() {
+        let child = ("a/one.rs", "use super::Shared;");
+        assert_eq!(cycle(&[("a/mod.rs", "mod one;\npub(crate) use self::one::f;"), child]), None);
         assert_eq!(
-            of("facts/losses.rs", text),
-            [
-                "crates/check/checker/src/facts/losses.rs:3: crate::rules is part of the rules, which the facts may not import"
-            ]
-        );
-    }
-
-    #[test]
-    fn groups_and_ways_through_the_parent_are_seen() {
-        let group = "use crate::{\n    facts::{Context, index},\n    judgement::Judge,\n};\n";
-        assert_eq!(of("rules/mod.rs", group).len(), 1);
-        assert_eq!(of("facts/mod.rs", "use super::rules::Found;\n").len(), 1);
-        assert_eq!(of("facts/index/key.rs", "use super::super::super::rules::Found;\n").len(), 1);
-        // The parent is the layer itself.
-        assert_eq!(of("facts/losses.rs", "use super::rules::Found;\n").len(), 0);
-        assert_eq!(of("catalogue/log.rs", "fn f() { crate::check::check() }\n").len(), 1);
-    }
-
-    #[test]
-    fn tests_may_import_everything_and_every_module_has_a_layer() {
-        let text = "fn f() {}\n#[cfg(test)]\nmod tests {\n    use crate::rules::Found;\n}\n";
-        assert_eq!(of("facts/losses.rs", text), Vec::<String>::new());
-        let unknown = of("helpers.rs", "");
-        assert_eq!(
-            unknown,
-            ["crates/check/checker/src/helpers belongs to no layer: name it in xtask's layers.rs"]
+            cycle(&[("a/mod.rs", "fn g() { one::f() }"), child]).as_deref(),
+            Some("a, a::one")
         );
     }
 

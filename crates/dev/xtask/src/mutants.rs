@@ -12,8 +12,8 @@ pub(crate) struct Args {
     /// Also mutate the source of every rule with cargo-mutants, which is installed if it is missing. This takes an hour or two.
     #[arg(long)]
     deep: bool,
-    /// With --deep: only files below crates/check/checker/src that match this glob.
-    #[arg(long, default_value = "rules/*.rs")]
+    /// With --deep: only files below crates/check/rules/src that match this glob.
+    #[arg(long, default_value = "detectors/**/*.rs")]
     file: String,
 }
 
@@ -33,13 +33,15 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         println!("cargo-mutants is missing: installing it with cargo install");
         step(&mut command(&cargo(), &["install", "--locked", "cargo-mutants"]))?;
     }
-    let file = format!("crates/check/checker/src/{}", args.file);
+    let file = format!("crates/check/rules/src/{}", args.file);
     // The corpus and the table of mutants detect a changed rule at once; the simulator would take a minute for each.
     step(&mut command(
         &cargo(),
         &[
             "mutants",
             "--package",
+            "perjury-rules",
+            "--test-package",
             "perjury-checker",
             "--file",
             &file,

@@ -7,15 +7,17 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The names of the pure crates.
-pub(crate) const PURE: [&str; 13] = [
+pub(crate) const PURE: [&str; 15] = [
     "history",
     "report",
     "secrets",
     "app-checker",
+    "causes",
     "checker",
     "linear",
     "model",
     "objects",
+    "rules",
     "sequences",
     "spec",
     "privacy",

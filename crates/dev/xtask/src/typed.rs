@@ -1,10 +1,24 @@
-//! After its observations the checker sees only types: it reads no JSON and no header, and compares nothing with a literal text.
+//! Once the model has read the rows of a history, a check sees only types: it reads no JSON and no header, and compares nothing with a literal text.
 
-use crate::layers::{SOURCES, module};
+use crate::layers::AFTER_THE_MODEL;
 use std::path::Path;
 
-/// The layers that this applies to.
-const TYPED: [&str; 4] = ["facts", "rules", "causes", "judgement"];
+/// The folders of the checker and of the model that this applies to, besides the rules and the causes.
+const TYPED: [&str; 10] = [
+    "crates/check/checker/src/verdict",
+    "crates/check/model/src/consumers",
+    "crates/check/model/src/excuses",
+    "crates/check/model/src/executions",
+    "crates/check/model/src/fates",
+    "crates/check/model/src/logs",
+    "crates/check/model/src/producers",
+    "crates/check/model/src/records",
+    "crates/check/model/src/recovery",
+    "crates/check/model/src/settings",
+];
+
+/// The files among them that give texts their meaning: the names of anomalies, and the errors of consumers.
+const READERS: [&str; 2] = ["rules/src/names.rs", "model/src/consumers/observed.rs"];
 
 /// The ways to what a history has as text or JSON, in code without spaces.
 const UNTYPED: [&str; 11] = [
@@ -43,7 +57,9 @@ const MATCHES: [&str; 16] = [
 
 /// The lines of this file that break the rule. The tests at its end are left out.
 pub(crate) fn breaches(file: &Path, text: &str) -> Vec<String> {
-    if !module(SOURCES, file).is_some_and(|module| TYPED.contains(&module[0].as_str())) {
+    if !AFTER_THE_MODEL.iter().chain(&TYPED).any(|folder| file.starts_with(folder))
+        || READERS.iter().any(|reader| file.ends_with(reader))
+    {
         return Vec::new();
     }
     let code = bare(text.split("#[cfg(test)]").next().unwrap_or_default());
@@ -61,7 +77,7 @@ pub(crate) fn breaches(file: &Path, text: &str) -> Vec<String> {
             return None;
         };
         Some(format!(
-            "{}:{}: this {what}, which only the observations may do",
+            "{}:{}: this {what}, which only the model's `rows` may do",
             file.display(),
             at + 1
         ))
@@ -113,11 +129,11 @@ mod tests {
     use super::*;
 
     fn of(file: &str, text: &str) -> Vec<String> {
-        breaches(&Path::new(SOURCES).join(file), text)
+        breaches(Path::new(file), text)
     }
 
     #[test]
-    fn json_and_matches_on_text_are_breaches_only_after_the_observations() {
+    fn json_and_matches_on_text_are_breaches_only_after_the_rows() {
         for code in [
             "use serde_json::{Map, Value};",
             "history.json(row).is_some()",
@@ -130,10 +146,10 @@ mod tests {
             "name.contains(\"unclean\")",
             "name.starts_with(\"delete\")",
         ] {
-            for layer in TYPED {
+            for layer in AFTER_THE_MODEL.iter().chain(&TYPED) {
                 assert_eq!(of(&format!("{layer}/one.rs"), code).len(), 1, "{code}");
             }
-            assert_eq!(of("observations/one.rs", code).len(), 0, "{code}");
+            assert_eq!(of("crates/check/model/src/rows/one.rs", code).len(), 0, "{code}");
         }
     }
 
@@ -141,7 +157,7 @@ mod tests {
     fn sentences_comments_and_tests_are_none_and_a_breach_names_its_line() {
         let text = "// f == \"kill\"\nlet text = \"Value \\\"a\\\" => \\\n    b\";\nmore.insert(\"ms\".into(), json!(ms));\n\
                     matches!(op, Op::Peek).then_some(\"peek\");\nif f == \"kill\" {}\n#[cfg(test)]\nuse serde_json::Value;\n";
-        let found = of("rules/one.rs", text);
+        let found = of("crates/check/rules/src/one.rs", text);
         assert!(
             found.len() == 1 && found[0].contains("one.rs:6: this matches on text"),
             "{found:?}"

@@ -1,6 +1,5 @@
 //! Counts of outcomes, errors, values by key, and unread values over time.
 
-use crate::context::Context;
 use crate::ledger::{Fates, Ledger, PartitionLedger};
 use crate::report::{Counts, KeyCounts, Outcomes, UnseenPoint};
 use crate::words::natural;
@@ -8,6 +7,7 @@ use perjury_history::{Kind, MopRef};
 use perjury_model::cold::Order;
 use perjury_model::records::{KeyIndex, Totals};
 use perjury_model::rows::{Op, Recording};
+use perjury_rules::context::Context;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 use std::ops::Range;

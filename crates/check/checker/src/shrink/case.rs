@@ -3,8 +3,7 @@
 use super::ShrinkError;
 use crate::catalogue::log::IMPOSSIBLE_ANSWER;
 use crate::listed::{self, Checked, ListedCase, Observed};
-use crate::options::Model;
-use crate::options::Options;
+use crate::options::{Model, Options};
 use crate::report::{Judgement, Report};
 use perjury_history::{History, Scalar};
 use perjury_linear::Limits;

@@ -3,7 +3,6 @@
 use super::case::{Case, Likeness, checked};
 use super::parts::{self, Unit};
 use super::{Progress, build};
-
 use crate::options::Options;
 use perjury_history::{Event, History, KeyId};
 use perjury_model::cold::Gather;

@@ -6,14 +6,8 @@ use super::tally::Tally;
 use super::window::Window;
 use crate::check::with_judged_cases;
 use crate::examples;
-use crate::names;
 use crate::options::{Contract, Model, Options};
 use crate::report::Judgement;
-use crate::rules::Definite::{
-    self, AllSends, Has, Keeps, KnownProducers, NoGroups, NothingRemoved, OneCopy, OwnValue, States,
-};
-use crate::rules::RULES;
-use crate::rules::description::Description;
 use crate::subject::Subject;
 use perjury_history::{
     Acks, Claim, ClaimSource, Claims, Configuration, Header, HistoryBuilder, Process, Scalar,
@@ -21,6 +15,13 @@ use perjury_history::{
 };
 use perjury_model::cold::Order;
 use perjury_model::rows::Op;
+use perjury_rules::case::Description;
+use perjury_rules::names;
+use perjury_rules::rule::Definite;
+use perjury_rules::rule::Definite::{
+    AllSends, Has, Keeps, KnownProducers, NoGroups, NothingRemoved, OneCopy, OwnValue, States,
+};
+use perjury_rules::table::RULES;
 use std::collections::BTreeMap;
 
 /// The anomalies that can be definite, and what that takes.

@@ -14,7 +14,7 @@ const ON_CLUSTERS: &str = "\
     manual::getting_started manual::test_my_cluster manual::run_a_campaign manual::run_in_ci";
 
 /// The crates that only read, judge or show what was recorded.
-const AFTER_RECORDING: &str = "checker evidence formats linear model objects pages privacy reader render report server sim spec";
+const AFTER_RECORDING: &str = "causes checker evidence formats linear model objects pages privacy reader render report rules server sim spec";
 
 /// The files among the workloads that all runs share.
 const OF_EVERY_RUN: [&str; 3] = ["mod.rs", "final_reads.rs", "observers.rs"];
@@ -196,7 +196,7 @@ mod tests {
 
     #[test]
     fn a_rule_reaches_the_crates_above_it_and_no_cluster() {
-        let rule = after("crates/check/checker/src/rules/duplicate.rs");
+        let rule = after("crates/check/rules/src/detectors/log/duplicate.rs");
         assert!(["checker", "campaign", "server", "cli"].iter().all(|name| rule.has_crate(name)));
         assert!(!rule.has_crate("worker") && !rule.has(Part::Browser));
         assert!(rule.has_test("files::a") && rule.has_test("new::a") && !rule.has_test("real::a"));

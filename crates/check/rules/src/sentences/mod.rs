@@ -1,0 +1,7 @@
+//! What the model shows, in words.
+
+mod events;
+pub mod faults;
+mod operations;
+pub mod share_groups;
+pub mod stalls;
