@@ -59,8 +59,8 @@ struct Phantom {
     slot: Slot,
     /// Whether it comes before all that was sent there.
     is_before: bool,
-    /// Whether the log had its offset before anything was sent anywhere, so that it cannot be a send to another partition.
-    precedes_all_sends: bool,
+    /// The row by which the log had its offset, if that was before anything was sent there. No later send to another partition wrote it.
+    existed_by: Option<usize>,
 }
 
 fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
@@ -77,9 +77,11 @@ fn phantoms(ctx: &Context<'_>) -> Vec<Phantom> {
                     && (key.is_older(key.offset_at(place))
                         || first.is_none_or(|first| place < first))
             });
-            let precedes_all_sends = place(slot)
-                .is_some_and(|place| Some(key.offset_at(place)) < key.end_before_all_sends);
-            all.push(Phantom { key: id, slot, is_before, precedes_all_sends });
+            let existed_by = place(slot).and_then(|place| {
+                let first = key.early_ends.partition_point(|(_, end)| *end <= key.offset_at(place));
+                key.early_ends.get(first).map(|(row, _)| *row)
+            });
+            all.push(Phantom { key: id, slot, is_before, existed_by });
         }
     }
     all
@@ -98,16 +100,27 @@ fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
         by_topic.entry(topic(id)).or_default().push(key);
     }
     let is_written = |id: KeyId| by_topic.contains_key(topic(id));
-    let was_sent_to = |one: &Phantom, key: &KeyIndex| {
+    // When its value was first sent to that key.
+    let sent_to = |one: &Phantom, key: &KeyIndex| {
         let value = ctx.index.key(one.key).value(one.slot);
-        key.slot_of(value).and_then(|slot| sender(key, slot)).is_some()
+        let slot = key.slot_of(value).filter(|slot| sender(key, *slot).is_some())?;
+        Some(
+            key.senders(slot)
+                .iter()
+                .map(|send| send.invoked)
+                .chain(key.sent_at(slot))
+                .min()
+                .unwrap_or(0),
+        )
     };
     let is_misplaced = |one: &Phantom| {
-        by_topic.get(topic(one.key)).is_some_and(|all| all.iter().any(|key| was_sent_to(one, key)))
+        let mut sent =
+            by_topic.get(topic(one.key)).into_iter().flatten().filter_map(|key| sent_to(one, key));
+        sent.any(|row| one.existed_by.is_none_or(|by| row < by))
     };
     let is_unplaced = |one: &Phantom| {
         let mut all = unplaced_keys(ctx.history, one.key).into_iter();
-        is_written(one.key) && all.any(|to| was_sent_to(one, ctx.index.key(to)))
+        is_written(one.key) && all.any(|to| sent_to(one, ctx.index.key(to)).is_some())
     };
     let claims = &ctx.history.claims;
     let excuse = |one: &Phantom| {
@@ -120,9 +133,7 @@ fn excuses(ctx: &Context<'_>, phantoms: &[Phantom]) -> Vec<Option<Excuse>> {
         } else if !is_written(one.key) && is_open(Claim::AllProducers) {
             Some(Excuse::unless(Claim::AllProducers, ELSEWHERE))
         } else {
-            let may_be_older = one.is_before
-                && (one.precedes_all_sends || !is_misplaced(one))
-                && is_open(Claim::StartedEmpty);
+            let may_be_older = one.is_before && !is_misplaced(one) && is_open(Claim::StartedEmpty);
             may_be_older.then(|| Excuse::unless(Claim::StartedEmpty, BEFORE))
         }
     };

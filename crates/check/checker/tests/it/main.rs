@@ -19,6 +19,7 @@ mod laws;
 mod ledger;
 mod mutants;
 mod outages;
+mod partitions;
 mod promises;
 mod quirks;
 mod ranges;

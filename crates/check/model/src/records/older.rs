@@ -49,7 +49,6 @@ pub(crate) fn mark_older_than_ends(
             }
         }
     }
-    let first_send = first_sends.iter().flatten().min().copied();
     for ends in ends {
         let Some(id) = history.key_id(&ends.key.as_str().into()) else { continue };
         let (table, end) =
@@ -60,10 +59,12 @@ pub(crate) fn mark_older_than_ends(
                 && (1..=table.lowest_told.unwrap_or(i64::MAX)).contains(end)
         };
         table.older = table.older.max(end.filter(is_before));
-        if Some(ends.row) < first_send {
-            let end = end.filter(|end| *end <= table.lowest_told.unwrap_or(i64::MAX));
-            table.end_before_all_sends = table.end_before_all_sends.max(end);
-        }
+        let is_early = first_sends[id.index()].is_none_or(|first| ends.row < first);
+        let highest = table.early_ends.last().map_or(0, |(_, end)| *end);
+        let is_new =
+            |end: &i64| is_early && highest < *end && *end <= table.lowest_told.unwrap_or(i64::MAX);
+        let early = end.filter(is_new).map(|end| (ends.row, end));
+        table.early_ends.extend(early);
     }
 }
 

@@ -31,15 +31,7 @@ impl FaultTimeline {
             is_watch: history.is_watch(),
             ..FaultTimeline::default()
         };
-        let is_work = |op: Op| {
-            !matches!(
-                op,
-                Op::DeleteTopics | Op::CreateTopics | Op::DeleteGroups | Op::Query | Op::Inert
-            )
-        };
-        let deletes = history.has_op(|op| op == Op::DeleteTopics);
-        all.set_up =
-            deletes.then(|| history.client_ops(is_work, |_| true).next()).flatten().unwrap_or(0);
+        all.note_first_uses(history);
         for i in history.other_rows() {
             let time = history.time(i);
             let outcome = (history.kind(i), history.error(i));

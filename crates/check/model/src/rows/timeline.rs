@@ -84,8 +84,8 @@ pub struct FaultTimeline {
     /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
     pub(super) deleted: BTreeMap<String, Option<usize>>,
     pub(super) successors: BTreeMap<String, Successor>,
-    /// Before this row clients only prepared topics and groups.
-    pub(super) set_up: usize,
+    /// The first row in which clients worked with each topic, or with one that they do not name. Empty unless a topic is deleted.
+    pub(super) first_uses: BTreeMap<Option<String>, usize>,
     /// The topics that were deleted and recreated since.
     pub recreated: BTreeSet<String>,
     /// Their final ids, if the cluster reported them.

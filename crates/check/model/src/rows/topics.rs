@@ -1,12 +1,12 @@
 //! The topics that were deleted, and those that were created again under their names.
 
 use super::errors::leaves_open;
-use super::keys::topic_of;
+use super::keys::{topic, topic_of};
 use super::operation::Op;
 use super::recording::Recording;
 use super::timeline::{FaultTimeline, Successor};
 use super::values::keys;
-use perjury_history::{Kind, OpError, Scalar};
+use perjury_history::{Kind, MopRef, OpError, Scalar};
 use serde_json::Value;
 
 /// The topics that the value of a creation or a deletion names.
@@ -28,7 +28,58 @@ pub(crate) fn deleted_topics(history: &Recording<'_>, row: usize) -> Vec<String>
     }
 }
 
+/// The topic of a topic-partition, unless its name shows none.
+fn named_topic(key: &str) -> Option<&str> {
+    Some(topic(key)).filter(|topic| *topic != key)
+}
+
 impl FaultTimeline {
+    /// Notes from when each topic was in use, as opposed to being prepared.
+    pub(super) fn note_first_uses(&mut self, history: &Recording<'_>) {
+        if !history.has_op(|op| op == Op::DeleteTopics) {
+            return;
+        }
+        let is_work = |op: Op| {
+            !matches!(
+                op,
+                Op::DeleteTopics
+                    | Op::CreateTopics
+                    | Op::DeleteGroups
+                    | Op::Query
+                    | Op::Inert
+                    | Op::Crash
+            )
+        };
+        let mut seen = vec![usize::MAX; history.keys_len()];
+        for row in history.client_ops(is_work, |_| true) {
+            let began = history.pair(row).map_or(row, |other| other.min(row));
+            let sent = history.mops(row).filter_map(|mop| {
+                if let MopRef::Send { key, .. } = mop { Some(key) } else { None }
+            });
+            let mut names = Vec::new();
+            for id in sent.chain(history.polled(row).map(|records| records.key)) {
+                names.extend((began < seen[id.index()]).then(|| history.key(id).to_string()));
+                seen[id.index()] = began.min(seen[id.index()]);
+            }
+            match history.op(row) {
+                Op::Send | Op::Poll | Op::Txn => {}
+                Op::Assign if history.keys_of(row).is_some() => names.extend(keys(history, row)),
+                _ => names.push(String::new()),
+            }
+            for name in names {
+                let first =
+                    self.first_uses.entry(named_topic(&name).map(str::to_owned)).or_insert(began);
+                *first = began.min(*first);
+            }
+        }
+    }
+
+    fn was_used(&self, topic: &str, by: usize) -> bool {
+        let is_before =
+            |topic: Option<String>| self.first_uses.get(&topic).is_some_and(|first| *first <= by);
+        is_before(None) || is_before(Some(topic.to_owned()))
+    }
+
     /// Follows topics that a client deletes and recreates.
     pub(super) fn administered(
         &mut self,
@@ -46,7 +97,7 @@ impl FaultTimeline {
             if creates {
                 let is_gone = self.deleted.get(name).is_some_and(Option::is_some);
                 let id = value.and_then(|value| value["id_on_all_brokers"].as_str());
-                if is_gone && kind == Kind::Ok && (row < self.set_up || id.is_some()) {
+                if is_gone && kind == Kind::Ok && (!self.was_used(name, row) || id.is_some()) {
                     // Nobody has used the old topic, so there is only the new one.
                     self.deleted.remove(name);
                     self.recreated.remove(name);

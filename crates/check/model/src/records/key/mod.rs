@@ -86,8 +86,8 @@ pub struct KeyIndex {
     misnamed: FxHashSet<u32>,
     /// The offset below which records are older than the history, where that matters and is known.
     pub(super) older: Option<i64>,
-    /// The end offset that was reported before anything was sent to any topic-partition.
-    pub end_before_all_sends: Option<i64>,
+    /// The end offsets that were reported before anything was sent to it, with their rows. Both ascend.
+    pub early_ends: Vec<(usize, i64)>,
     /// Whether any value [was sent again](Self::was_sent_again).
     has_repeats: bool,
     pub(super) senders: Senders,
