@@ -6,6 +6,7 @@
 use crate::invariance::{contradiction, traffic};
 use perjury_checker::{Options, Report, Verdict, check};
 use perjury_history::{Acks, ReadOptions, jsonl};
+use perjury_report::promise::{NOTHING_TESTED, Promise, PromiseResult};
 use perjury_spec::moves::{self, FORMER_LEADER};
 use perjury_spec::trace::{Partition, Request};
 use perjury_spec::{
@@ -105,11 +106,15 @@ fn impossible_move(report: &Report, features: &Features) -> Option<&'static str>
 
 #[test]
 fn a_complete_legal_history_is_valid_by_moves_that_its_cluster_can_make() {
-    let mut wrong = Wrong::default();
+    let (mut wrong, mut untested) = (Wrong::default(), 0);
     for (seed, legal) in legal_histories() {
         let text = if seed % 2 == 0 { legal.jsonl_with_claims() } else { legal.jsonl() };
         let report = at_real_size(&text, seed);
-        if report.verdict != Verdict::Valid {
+        // The weakest settings may withdraw every promise that a history tests. Stronger ones leave durability or order.
+        let is_withdrawn = report.reasons == [NOTHING_TESTED]
+            && matches!(report.promises[Promise::Durability], PromiseResult::NotPromised { .. });
+        untested += u64::from(is_withdrawn);
+        if report.verdict != Verdict::Valid && !is_withdrawn {
             wrong.add("legal", seed, &text, &report);
         } else if let Some(name) =
             impossible_move(&report, &legal.features).or(contradiction(&report))
@@ -118,6 +123,7 @@ fn a_complete_legal_history_is_valid_by_moves_that_its_cluster_can_make() {
         }
     }
     assert_eq!(wrong.count(), 0, "\n{}", wrong.list());
+    assert!(untested <= 1 + seeds().end / 100, "{untested} histories keep no promise");
 }
 
 #[test]
