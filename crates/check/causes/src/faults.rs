@@ -1,8 +1,8 @@
 //! Whom a fault hit.
 
-use crate::context::Context;
 use perjury_model::brokers::faults::Fault;
 use perjury_report::finding::{Link, Step};
+use perjury_rules::context::Context;
 
 /// The fault that a link is about.
 pub(crate) fn of_link<'c>(ctx: &'c Context<'_>, link: &Link) -> Option<&'c Fault> {
@@ -29,7 +29,7 @@ fn leader(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<i32> {
 }
 
 /// A fault that was aimed at the leader of another topic-partition, as it affected this one: its broker may have led this one too.
-pub(crate) fn seen_from(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<Fault> {
+pub fn seen_from(ctx: &Context<'_>, key: &str, fault: &Fault) -> Option<Fault> {
     fault.key.as_deref().filter(|aim| *aim != key && fault.is_aimed_at_leader())?;
     let hit_leader = fault.nodes.contains(&leader(ctx, key, fault)?);
     Some(Fault { key: Some(key.to_owned()), hit_leader, ..fault.clone() })

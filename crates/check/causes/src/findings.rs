@@ -20,23 +20,24 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a finding without a cause says instead.
-pub(crate) const UNPROVED: &str = "The cause is not proved.";
+pub const UNPROVED: &str = "The cause is not proved.";
 
 /// The findings of a history.
 #[derive(Default)]
-pub(crate) struct Causes {
+pub struct Causes {
     /// The worst first. All violations are in one, and so is what is allowed where its cause is proved.
-    pub(crate) findings: Vec<Finding>,
+    pub findings: Vec<Finding>,
     /// The cases to list of each anomaly, chosen so that each finding has some of its own.
-    pub(crate) listed: BTreeMap<&'static str, Vec<Listed>>,
+    pub listed: BTreeMap<&'static str, Vec<Listed>>,
 }
 
 /// Proves the causes of these anomalies. `fates` says what became of all acknowledged records.
-pub(crate) fn find<'j>(
-    ctx: &'j Context<'j>,
-    mut anomalies: Vec<&'j Judged<'j>>,
+pub fn find(
+    ctx: &perjury_rules::context::Context<'_>,
+    mut anomalies: Vec<&Judged<'_>>,
     fates: Fates,
 ) -> Causes {
+    let ctx = &Context::new(ctx);
     anomalies.order_by_key(|one| (one.judgement(), catalogue::severity(one.name()), one.name()));
     let mut groups = groups(ctx, &anomalies, fates);
     let seen = provers::observe(ctx, groups.iter().flat_map(cases_to_show).map(|(_, case)| case));

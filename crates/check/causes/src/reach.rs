@@ -5,26 +5,9 @@ use perjury_model::Period;
 use perjury_model::cold::Order;
 use perjury_model::records::{KeyIndex, Slot};
 use perjury_model::values::KeyId;
+use perjury_rules::case::Damage;
 use rustc_hash::FxHashSet;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What is wrong with the record of a case. A proof that a record went missing does not explain a copy of it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) enum Damage {
-    /// A read did not return it.
-    Missing,
-    /// A read returned it, and should not have.
-    Exposed,
-    /// It is at the wrong offset, or at several.
-    Misplaced,
-    /// The case is not about the fate of a record.
-    Other,
-}
-
-impl Damage {
-    pub(crate) const ALL: [Damage; 4] =
-        [Damage::Missing, Damage::Exposed, Damage::Misplaced, Damage::Other];
-}
 
 /// Some cases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

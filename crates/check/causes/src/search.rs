@@ -17,10 +17,9 @@ use std::collections::BTreeMap;
 
 /// The sizes of the samples of one anomaly in one topic-partition. One proof often reaches all cases, so the first are small.
 const SAMPLES: [usize; 8] = [2, 32, 256, 1024, 1024, 1024, 1024, 1024];
-/// A proof may take a pass over the history. The proofs of one round of samples may cost this many events together.
-const EVENTS_PER_ROUND: usize = 100_000_000;
-/// How many cases a round may have however long the history is.
-const ROUND_MIN: usize = 64;
+/// A proof may take a pass over the history, so the topic-partitions that still have cases share this many proofs in each round. Neither
+/// the length of the history nor its other topic-partitions change a sample.
+const ROUND: usize = 2048;
 
 /// A case that proves a cause.
 pub(crate) struct Witness<'j> {
@@ -108,10 +107,8 @@ impl<'c> Search<'c> {
 
     fn prove(&mut self, judged: &'c Judged<'c>) {
         let (ctx, mut tried) = (self.ctx, Vec::new());
-        let round = (EVENTS_PER_ROUND / ctx.history.len().max(1)).max(ROUND_MIN);
-        let most = round.div_ceil(ctx.history.keys_len().max(1));
         let mut left = Vec::from_iter(judged.worst());
-        for size in SAMPLES.map(|size| size.min(most)) {
+        for size in SAMPLES {
             let (aside, mut by_key) = (self.set_aside(&tried), BTreeMap::<_, Vec<_>>::new());
             left.retain(|&number| {
                 let Some(Subject { key, digest: Some(digest), .. }) =
@@ -122,6 +119,7 @@ impl<'c> Search<'c> {
                 by_key.entry(key).or_default().push((number, digest));
                 true
             });
+            let size = size.min(ROUND.div_ceil(by_key.len().max(1)));
             // A sample goes by digests: the first cases would all come from the first fault.
             let sample = by_key.values().flat_map(|all| judged.best(all.iter().copied(), size));
             let (numbers, digests): (Vec<_>, Vec<_>) = sample.unzip();

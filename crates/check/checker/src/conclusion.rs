@@ -162,14 +162,7 @@ fn judge_other(
             general::transactions(history, workload, options, budget, report)
         }),
         Model::Linearizable(name) => coverage.guarded("linearizability", || {
-            general::decide(
-                history,
-                name,
-                &subject.contract(),
-                budget,
-                options.examples_max,
-                report,
-            )
+            general::decide(history, name, &subject.contract(), budget, options, report)
         }),
     };
     open.into_iter().flatten().for_each(|reason| coverage.reason(&reason.code, reason.message));

@@ -153,14 +153,14 @@ pub(crate) fn decide(
     model: ModelName,
     judge: &Judge<'_>,
     budget: &mut dyn Budget,
-    examples_max: usize,
+    options: &Options,
     report: &mut Report,
 ) -> Vec<ReasonDetail> {
-    let object = match judge.options.model {
+    let object = match options.model {
         Some(_) => Object::Chosen(model),
         None => Object::Recognised(model),
     };
-    let asked = Asked { examples_max, ..asked(history, judge.options) };
+    let asked = asked(history, options);
     let rule = judge.rule(&catalogue::models::NONLINEARIZABLE).rule;
     perjury_objects::check_objects(history, object, &asked, rule, budget, report)
 }

@@ -27,6 +27,7 @@ pub(crate) struct Subject<'h> {
     pub(crate) around: FaultTimeline,
     pub(crate) promises: Promises,
     pub(crate) options: Options,
+    of_rules: perjury_rules::options::Options,
     of_model: perjury_model::options::Options,
 }
 
@@ -57,16 +58,16 @@ impl<'h> Subject<'h> {
         };
         let options = Options { rules: asked.rules.among(is_shown), ..asked.clone() };
         let promises = Promises::new(&history, &around, &of_model).strongest();
-        Subject { raw, history, around, promises, options, of_model }
+        Subject { raw, history, around, promises, of_rules: options.of_rules(), options, of_model }
     }
 
     pub(crate) fn facts(&self) -> Context<'_> {
-        let Subject { history, around, promises, options, of_model, .. } = self;
-        Context::new(perjury_model::Model::new(history, around, promises, of_model), options)
+        let Subject { history, around, promises, of_rules, of_model, .. } = self;
+        Context::new(perjury_model::Model::new(history, around, promises, of_model), of_rules)
     }
 
     pub(crate) fn contract(&self) -> Judge<'_> {
-        Judge { promises: &self.promises, options: &self.options }
+        Judge { promises: &self.promises, options: &self.of_rules }
     }
 
     /// `doubt` says why nothing can be judged, if the caller knows that.

@@ -1,5 +1,10 @@
 //! The names by which reports refer to anomalies and states, for code that compares them.
 
+#![expect(
+    missing_docs,
+    reason = "each constant is the name of the catalogue's entry, which explains it"
+)]
+
 use perjury_report::catalogue::{
     availability, brokers, clients, durability, groups, log, order, transactions,
 };

@@ -13,14 +13,19 @@ use perjury_report::catalogue::Entry;
 pub struct Rule {
     /// Its name, its clause of the contract and its texts.
     pub entry: &'static Entry,
+    /// Finds its cases. A check calls it once.
     pub detect: for<'c> fn(&'c Context<'c>) -> Cases<'c>,
     /// What the history has to show in full. Otherwise its cases are open.
     pub premises: &'static [Premise],
+    /// Whose order its cases rest on.
     pub clock: Clock,
+    /// From when on a fault can reach a case.
     pub faults_since: Since,
     /// Whether a history of this kind can show the anomaly at all.
     pub applies_to: fn(&Recording<'_>) -> bool,
+    /// Whether the specification can clear a case.
     pub confirmation: Confirmation,
+    /// What is wrong with the records of its cases.
     pub damage: Damage,
     /// What makes a violation definite while the history is still being written, if anything does.
     pub definite: Option<&'static [Definite]>,
@@ -42,6 +47,7 @@ pub enum Clock {
 pub enum Confirmation {
     /// No: it rests on something that the specification leaves out.
     None,
+    /// Every case does.
     Specification,
     /// Only such a case does.
     SpecificationIf(fn(&Context<'_>, &Case<'_>) -> bool),

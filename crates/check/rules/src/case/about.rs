@@ -1,4 +1,4 @@
-//! Which records a case is about, and what it harmed.
+//! Which records a case is about, what is wrong with them, and what it harmed.
 
 use perjury_model::records::Slot;
 use rustc_hash::FxBuildHasher;
@@ -51,4 +51,23 @@ pub enum Unit {
 /// A number that tells these apart.
 pub fn digest(what: impl Hash) -> i64 {
     FxBuildHasher.hash_one(what).cast_signed()
+}
+
+/// What is wrong with the record of a case. A proof that a record went missing does not explain a copy of it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub enum Damage {
+    /// A read did not return it.
+    Missing,
+    /// A read returned it, and should not have.
+    Exposed,
+    /// It is at the wrong offset, or at several.
+    Misplaced,
+    /// The case is not about the fate of a record.
+    Other,
+}
+
+impl Damage {
+    /// Every kind.
+    pub const ALL: [Damage; 4] =
+        [Damage::Missing, Damage::Exposed, Damage::Misplaced, Damage::Other];
 }

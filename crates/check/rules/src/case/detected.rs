@@ -27,9 +27,13 @@ pub struct Case<'a> {
     /// A row before these that it rests on, and one after them.
     pub(crate) since: usize,
     pub(crate) until: usize,
+    /// What its own operations say in its defence.
     pub excuse: Option<Excuse>,
+    /// Whether somebody has read its record.
     pub was_read: bool,
+    /// The elections that can have led to it.
     pub reach: Reach,
+    /// The lightest cases are listed first.
     pub weight: i64,
     /// How many cases it stands for.
     pub count: u64,

@@ -243,6 +243,7 @@ impl<'c> Cases<'c> {
         case.weight(case.weight.saturating_add(kind.weight))
     }
 
+    /// All of them, in the order of their numbers.
     pub fn iter(&self) -> impl Iterator<Item = Case<'_>> {
         self.numbers().map(|number| self.get(number))
     }

@@ -3,10 +3,10 @@
 use crate::case::{Case, Cases};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
-use perjury_history::KeyId;
 use perjury_model::excuses::excuse::Excuse;
 use perjury_model::logs::scope::Scope;
 use perjury_model::logs::terms::Terms;
+use perjury_model::values::KeyId;
 use rustc_hash::FxHashMap;
 
 /// All that the judge needs to know of a case.

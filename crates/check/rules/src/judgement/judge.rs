@@ -7,12 +7,12 @@ use crate::case::Cases;
 use crate::context::Context;
 use crate::detectors::log::impossible_answer;
 use crate::rule::Rule;
-use perjury_history::{Claim, KeyId};
 use perjury_model::excuses::excuse::{Excuse, Ruling};
 use perjury_model::executions::search::{Opinion, Unsearched};
 use perjury_model::options::Contract;
 use perjury_model::par;
 use perjury_model::settings::promises::Promises;
+use perjury_model::values::{Claim, KeyId};
 use perjury_report::report::Judgement::{Unspecified, Violation};
 use std::collections::BTreeMap;
 

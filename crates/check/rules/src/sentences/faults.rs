@@ -3,6 +3,7 @@
 use perjury_model::brokers::faults::Fault;
 use perjury_report::watched::{ELECTION, OBSERVED, OUTAGE, RESTART, SETTING};
 
+/// The words for a fault.
 pub trait FaultPhrases {
     /// What happened, as the end of a sentence: "broker 2 was killed while leading orders-2".
     fn phrase(&self) -> String;

@@ -9,7 +9,7 @@
 //! automatic ones, can only raise the offset. So a response below the previous one is also a case, unless a commit that may have
 //! taken effect since has an offset that low.
 //!
-//! The specification decides whether an answer may be below a commit (see `facts::suspicions`).
+//! The specification decides whether an answer may be below a commit (see `perjury_model::excuses`).
 
 use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;

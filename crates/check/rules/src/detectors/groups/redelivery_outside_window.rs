@@ -3,9 +3,9 @@
 //!
 //! # How it is found
 //! The first record that a member reads after an assignment is checked against the offsets that the group can have committed by
-//! then (see `observations::commits`). A case is a start below all of them, and below the member's own earlier position if it
+//! then (see `perjury_model::consumers::commits`). A case is a start below all of them, and below the member's own earlier position if it
 //! may have resumed from there. Consumers that were moved on purpose are left out. The specification decides each case (see
-//! `facts::suspicions`).
+//! `perjury_model::excuses`).
 
 use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;

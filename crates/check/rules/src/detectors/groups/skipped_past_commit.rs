@@ -4,7 +4,7 @@
 //!
 //! # How it is found
 //! The first record that a member reads after an assignment is checked against the offsets that the group can have committed by
-//! then (see `observations::commits`), and against the member's own earlier position if it may have resumed from there. A
+//! then (see `perjury_model::consumers::commits`), and against the member's own earlier position if it may have resumed from there. A
 //! case is a start beyond the nearest of them, if a record between must have been there. Where clients may commit automatically
 //! (`enable.auto.commit`, Kafka's default), which no history records, the group must not have received the record before.
 //! Records that may be gone are left out, and so are consumers that were moved on purpose, and those whose offsets expired or

@@ -4,7 +4,7 @@
 //! # How it is found
 //! In the log of each key (every poll of any completion, and the known offsets of sends that must have committed). One case for
 //! each key and value. A case is sound if one operation alone sent the value, and the history has it: then the application did
-//! not ask for two records. The specification decides whether that send can have left both (see `facts::suspicions`).
+//! not ask for two records. The specification decides whether that send can have left both (see `perjury_model::excuses`).
 //! A value at more offsets than it was sent is a sound case too. Records that are older than the history do not count.
 //! Tombstones are a case only if there are more of them than were sent.
 

@@ -2,7 +2,7 @@
 //! No execution of Kafka gives all the answers on a topic-partition.
 //!
 //! # How it is found
-//! By a search in the specification (see `facts::executions`), one case for each topic-partition. Nearly every violation is such an
+//! By a search in the specification (see `perjury_model::executions`), one case for each topic-partition. Nearly every violation is such an
 //! answer too, so this rule is asked last, and only about topic-partitions in which the others have found nothing.
 
 use crate::case::{Case, Cases, Damage, Description, Tally};
@@ -14,6 +14,7 @@ use perjury_model::rows::is_client;
 use perjury_report::catalogue::log;
 use perjury_spec::Refutation;
 
+/// The rule.
 pub const RULE: Rule = Rule {
     entry: &log::IMPOSSIBLE_ANSWER,
     // The judge knows which topic-partitions are left, and calls `cases`.
@@ -27,6 +28,7 @@ pub const RULE: Rule = Rule {
     definite: None,
 };
 
+/// The cases of the topic-partitions that no execution explains.
 pub fn cases<'c>(ctx: &'c Context<'c>, refutations: &Refutations) -> Cases<'c> {
     let mut tally = Tally::new();
     for &(id, result) in refutations {

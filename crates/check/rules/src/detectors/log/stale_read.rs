@@ -3,10 +3,10 @@
 //! offset and nothing there, although other operations did read it; or the log was reported to end at or below it.
 //!
 //! # How it is found
-//! - From the gaps in one poll response (see `facts::passed_over`). A poll that has not reached the record yet is not a case:
+//! - From the gaps in one poll response (see `perjury_model::fates::passed_over`). A poll that has not reached the record yet is not a case:
 //!   consumers may lag.
 //! - From responses to `list-offsets`: the high watermark (or else the end) is at or below an offset that was acknowledged or read
-//!   before the query. One case for each response, which the specification decides (see `facts::suspicions`).
+//!   before the query. One case for each response, which the specification decides (see `perjury_model::excuses`).
 
 use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;

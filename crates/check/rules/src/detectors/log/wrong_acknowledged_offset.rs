@@ -2,7 +2,7 @@
 //! A send was acknowledged with an offset that holds another record, or none; the record itself is elsewhere.
 //!
 //! # How it is found
-//! Based on what polls returned (see `facts::index::misnamed`). A case is sound if acknowledgements are durable: otherwise
+//! Based on what polls returned (see `perjury_model::records::Misnamed`). A case is sound if acknowledgements are durable: otherwise
 //! the record may have been at that offset and been lost, while an earlier attempt left a copy elsewhere.
 
 use crate::case::{Case, Cases, Damage, Description, Tally};

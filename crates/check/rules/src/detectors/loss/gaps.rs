@@ -1,5 +1,5 @@
 //! Shared code of truncated-log, stale-read and resurrected-write: each reports one class of the values that polls skipped
-//! (see `facts::passed_over`).
+//! (see `perjury_model::fates::passed_over`).
 
 use crate::case::{About, Case, Cases, Description, Tally};
 use crate::context::Context;

@@ -2,7 +2,7 @@
 //! The log of a topic-partition was seen to start above records that it had held, and nothing allowed their deletion.
 //!
 //! # How it is found
-//! For each key, each record is checked against the first observed log start beyond it (see `facts::retention`). A case is a record that an
+//! For each key, each record is checked against the first observed log start beyond it (see `perjury_model::logs::starts`). A case is a record that an
 //! ok operation had read or whose writer must have committed, unless it is already a lost write, superseded, or requested to be deleted. A
 //! case is sound if retention does not allow deletion at the record's age, and if the record was read or its acknowledgement was durable.
 

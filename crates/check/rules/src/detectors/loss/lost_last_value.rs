@@ -2,7 +2,7 @@
 //! The last value of a record key is gone from a compacted topic; or a key that was deleted has an older value again.
 //!
 //! # How it is found
-//! One case for each last value that a final read did not return (see `facts::last_values`). If it is a tombstone, an older value must
+//! One case for each last value that a final read did not return (see `perjury_model::fates::last_values`). If it is a tombstone, an older value must
 //! have been returned, since compaction keeps a tombstone at least as long as what it deletes. A case is sound if the acknowledgement was
 //! durable.
 

@@ -9,10 +9,10 @@
 //! or above the offset reached. An offset below it counts too, except in a run of Perjury whose consumers
 //! use `read_committed`: there an open transaction may hide the record. A value without an offset counts if every offset from 0 to the one reached was read: an unread offset,
 //! such as that of a control record, might be its own. Values that are lost writes already are not counted again, and
-//! neither are records that may be gone (see `facts::removals`). Without such a phase, the last response to `list-offsets`
+//! neither are records that may be gone (see `perjury_model::logs::removals`). Without such a phase, the last response to `list-offsets`
 //! says where the log ends, for values without an offset.
 //!
-//! So is every other record that the ledger has as lost only because the final read came by without it (see `facts::fates`).
+//! So is every other record that the ledger has as lost only because the final read came by without it (see `perjury_model::fates::ledger`).
 
 use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;

@@ -2,7 +2,7 @@
 //! The topic of a watch is no longer there, and acknowledged records are gone with it.
 //!
 //! # How it is found
-//! The watch has recorded what shows that. A case is a record that the ledger has as lost for this reason (see `facts::fates`).
+//! The watch has recorded what shows that. A case is a record that the ledger has as lost for this reason (see `perjury_model::fates::ledger`).
 
 use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;

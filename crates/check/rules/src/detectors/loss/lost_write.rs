@@ -12,7 +12,7 @@
 //! In the output of Kafka's tools, it is lost if reads left no offset free between its producer's previous and next acknowledged records.
 //!
 //! Records that may be gone are left out: those that compaction may have removed, and those below an offset up to which
-//! records were to be deleted (see `facts::removals`).
+//! records were to be deleted (see `perjury_model::logs::removals`).
 //!
 //! A case is sound if the acknowledgement promised durability (the operation's own acks, if recorded), if it was given to this very
 //! operation or the operation is a transaction, and if no other operation sent the same value.

@@ -3,7 +3,7 @@
 //! value at that offset.
 //!
 //! # How it is found
-//! From the gaps that one poll response shows (see `facts::passed_over`), for values that were neither read nor acknowledged before that
+//! From the gaps that one poll response shows (see `perjury_model::fates::passed_over`), for values that were neither read nor acknowledged before that
 //! poll.
 
 use super::gaps;

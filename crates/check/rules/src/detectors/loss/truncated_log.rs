@@ -3,7 +3,7 @@
 //! there, and no later ok operation read it again.
 //!
 //! # How it is found
-//! From the gaps in one poll response (see `facts::passed_over`). Records on both sides rule out retention and DeleteRecords, which remove
+//! From the gaps in one poll response (see `perjury_model::fates::passed_over`). Records on both sides rule out retention and DeleteRecords, which remove
 //! only from the start. On compacted topics, only records that cannot legally be gone are checked.
 
 use super::gaps;

@@ -12,6 +12,7 @@ use perjury_model::logs::scope::Since;
 use perjury_report::catalogue::brokers;
 use std::collections::BTreeSet;
 
+/// The rule.
 pub const RULE: Rule = Rule {
     entry: &brokers::BROKER_EXCEPTION,
     detect,
@@ -38,6 +39,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     )
 }
 
+/// The signature of its finding.
 pub fn signature(one: &Exception) -> String {
     format!("{}-in-{}", one.class, one.place)
 }

@@ -2,7 +2,7 @@
 //! The process of the tested clients ended inside their library.
 //!
 //! # How it is found
-//! From the last output of the driver, or from the thread in which librdkafka got a signal (see `observations::witness`). A process
+//! From the last output of the driver, or from the thread in which librdkafka got a signal (see `perjury_model::rows::Witnessed`). A process
 //! that ends in any other way leaves the run unknown.
 
 use crate::case::{Case, Cases, Damage, Description, Tally};

@@ -2,7 +2,7 @@
 //! A broker sent a response that breaks Kafka's protocol.
 //!
 //! # How it is found
-//! The proxy checks each response, and records the invalid ones. `observations::witness` sets aside those that a fault explains.
+//! The proxy checks each response, and records the invalid ones. `perjury_model::rows::Witnessed` sets aside those that a fault explains.
 
 use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;

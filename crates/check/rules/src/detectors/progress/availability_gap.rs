@@ -2,7 +2,7 @@
 //! A topic-partition took no write for longer than the budget `gap_ms`, or else than 30 s.
 //!
 //! # How it is found
-//! From the outages of all topic-partitions (see `facts::outages`): the longest around each fault, and the longest of all.
+//! From the outages of all topic-partitions (see `perjury_model::producers::outages`): the longest around each fault, and the longest of all.
 
 use super::durations::ns;
 use crate::case::{Case, Cases, Damage, Description, Tally};

@@ -2,7 +2,7 @@
 //! While a broker was down, a producer could not write, although a control client could write to the same partitions.
 //!
 //! # How it is found
-//! From the rows about producers that stalled before the healing. `facts::control` says for how long the control worked while the only
+//! From the rows about producers that stalled before the healing. `perjury_model::recovery::control` says for how long the control worked while the only
 //! faults were dead brokers. That has to be longer than the producer's timeouts, and the brokers must not have refused the producer.
 
 use super::durations::ns;

@@ -2,7 +2,7 @@
 //! Once all faults were healed, a producer, a consumer, a group, a replica, the controller quorum or the final read made no progress.
 //!
 //! # How it is found
-//! From the row that ends the recovery of a run: one case for each task that `facts::recovery` leaves no doubt about. Each kind of task has
+//! From the row that ends the recovery of a run: one case for each task that `perjury_model::recovery::stalls` leaves no doubt about. Each kind of task has
 //! its own anomaly, so that a known one hides no other.
 
 use crate::case::{Case, Cases, Damage, Description, Tally};

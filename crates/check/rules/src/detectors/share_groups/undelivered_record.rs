@@ -3,7 +3,7 @@
 //!
 //! # How it is found
 //! By the states of each acknowledged record below a start offset of the group (`perjury_spec::share`). Deliveries that no member saw count
-//! towards the limit, as far as an event can have cost them (`facts::sharing`).
+//! towards the limit, as far as an event can have cost them (`perjury_model::share_groups`).
 
 use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;

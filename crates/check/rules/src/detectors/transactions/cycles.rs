@@ -11,7 +11,7 @@
 //! invoked. Where edges close a cycle, the shortest cycle of each class is searched, first without, then with the orders
 //! of processes and of real time. One search over the graph finds them all; see the crate's `graph` module.
 //!
-//! A cycle is sound unless the edges of one of its own operations prove nothing (see `facts::suspicions::edges`).
+//! A cycle is sound unless the edges of one of its own operations prove nothing (see `perjury_model::records::Doubts`).
 
 use super::dependencies;
 use crate::case::{Case, Cases, Damage, Description, Particulars, Tally};

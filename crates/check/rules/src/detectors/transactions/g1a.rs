@@ -3,7 +3,7 @@
 //!
 //! # How it is found
 //! Every record that an ok operation polled and that a failed operation had sent. One case for each such record of each
-//! operation. The specification decides whether that consumer may receive a record of that send (see `facts::suspicions`).
+//! operation. The specification decides whether that consumer may receive a record of that send (see `perjury_model::excuses`).
 //!
 //! The record has to be the failed send's: no other operation sent the value, or each of them is known to be at another offset, or the value
 //! is at more offsets than they can explain. A tombstone is a case only at the offset that a failed operation got for it.

@@ -9,4 +9,4 @@ pub(crate) mod hidden_reads;
 pub(crate) mod missing_outputs;
 pub(crate) mod precommitted_read;
 pub(crate) mod torn_transaction;
-pub(crate) mod zombie_write;
+pub mod zombie_write;

@@ -68,7 +68,7 @@ fn fenced(
 }
 
 /// The completions of the operations that replaced producers tried, each with the takeover that fenced it.
-pub(crate) fn attempts(ctx: &Context<'_>) -> Vec<(usize, Init)> {
+pub fn attempts(ctx: &Context<'_>) -> Vec<(usize, Init)> {
     if ctx.inits.values().all(|inits| inits.len() < 2) {
         return Vec::new();
     }

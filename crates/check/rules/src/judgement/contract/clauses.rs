@@ -1,9 +1,9 @@
 //! The clauses of the Kafka contract.
 
-use perjury_history::{Acks, IsolationLevel};
 use perjury_model::excuses::excuse::{Excuse, Need, Ruling};
 use perjury_model::producers::excuses;
 use perjury_model::settings::promises::Promises;
+use perjury_model::values::{Acks, IsolationLevel};
 use perjury_report::catalogue::{Budget, Clause};
 use perjury_report::report::Judgement;
 use perjury_report::report::Judgement::{Allowed, Unspecified, Violation};

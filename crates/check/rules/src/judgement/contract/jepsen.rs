@@ -1,6 +1,7 @@
 //! The set of error types that Jepsen's `tests.kafka` allows (its function `allowed-error-types`).
 
-use super::{Judge, Ruling};
+use perjury_model::excuses::excuse::Ruling;
+use perjury_model::settings::promises::Promises;
 use perjury_report::catalogue::{Clause, Entry, Origin};
 use perjury_report::report::Judgement;
 
@@ -21,7 +22,7 @@ const SUBSCRIBE: [&str; 2] = ["poll-skip", "nonmonotonic-poll"];
 const WW_DEPS: [&str; 5] =
     ["G1c", "G1c-process", "G1c-realtime", "PL-2-cycle-exists", "strong-PL-2-cycle-exists"];
 
-pub(super) fn rule(judge: &Judge<'_>, entry: &Entry) -> Ruling {
+pub(super) fn rule(promises: &Promises, ww_deps: bool, entry: &Entry) -> Ruling {
     let name = entry.name;
     let (judgement, rule) = if entry.clause == Clause::Linearizability {
         (Judgement::Violation, "Knossos, Jepsen's checker of linearizability, does not allow it.")
@@ -29,9 +30,9 @@ pub(super) fn rule(judge: &Judge<'_>, entry: &Entry) -> Ruling {
         (Judgement::Unspecified, "Jepsen's tests.kafka does not look for it.")
     } else if ALWAYS.contains(&name) {
         (Judgement::Allowed, "Jepsen's tests.kafka always allows it.")
-    } else if judge.promises.subscribes() && SUBSCRIBE.contains(&name) {
+    } else if promises.subscribes() && SUBSCRIBE.contains(&name) {
         (Judgement::Allowed, "Jepsen's tests.kafka allows it for consumers that subscribe.")
-    } else if judge.options.ww_deps && WW_DEPS.contains(&name) {
+    } else if ww_deps && WW_DEPS.contains(&name) {
         (Judgement::Allowed, "Jepsen's tests.kafka allows it when write-write edges are drawn.")
     } else {
         (Judgement::Violation, "Jepsen's tests.kafka does not allow it.")

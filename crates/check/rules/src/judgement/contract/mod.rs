@@ -28,7 +28,7 @@ impl Judge<'_> {
     pub fn rule(&self, entry: &Entry) -> Ruling {
         match self.options.contract {
             Contract::Kafka => clauses::rule(self.promises, entry.clause),
-            Contract::Jepsen => jepsen::rule(self, entry),
+            Contract::Jepsen => jepsen::rule(self.promises, self.options.ww_deps, entry),
         }
     }
 
