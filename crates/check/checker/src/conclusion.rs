@@ -213,7 +213,7 @@ fn writer<'a>(
         allowances,
         outage: None,
         library: subject.history.driven_library(),
-        cluster: subject.history.tested_cluster(),
+        cluster: crate::tested::tested_cluster(&subject.raw.header, subject.history.recorder),
     }
 }
 

@@ -89,6 +89,7 @@ mod shrink;
 mod specified;
 mod stream;
 mod subject;
+mod tested;
 
 use perjury_report::{catalogue, phrases, words};
 

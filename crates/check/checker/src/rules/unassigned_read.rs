@@ -2,24 +2,13 @@
 //! A consumer received records of a topic-partition that it was not assigned, or that it had paused.
 //!
 //! # How it is found
-//! One pass follows what each process has: the list of its last assign, or, for a member that records its rebalances, what its group gave
-//! it and has not taken away. A case is the first poll since then that returned records of anything else. A poll within which the
-//! topic-partition moved may have read it before or after.
-//!
-//! A pause lasts until a resume is invoked, or until anything may have changed the assignment (Java's consumer, `pause`).
-//!
-//! Nothing is known of a process after an assign without an answer or after a restart, nor of a member after a poll that is not ok, whose
-//! rebalances may be missing. A subscription says nothing by itself: it may name a pattern, and it takes effect with the next rebalance.
+//! The model follows what each consumer has (`consumers::assignments`). A case is the first poll that returned records of anything else.
 
 use super::{Case, Cases, Clock, Confirmation, Damage, Description, Premise, Rule, Since, Tally};
 use crate::catalogue::groups;
 use crate::context::Context;
 use crate::words::capital;
-use perjury_model::excuses::excuse::Excuse;
-use perjury_model::rows::{Field, Move, Op, has_rebalance_log, keys, moves, sought, topic};
-use perjury_model::values::{Claim, KeyId, Kind, Process, Scalar};
-use rustc_hash::{FxHashMap, FxHashSet};
-use std::collections::BTreeMap;
+use perjury_model::consumers::assignments::{Lack, UnassignedRead, each_unassigned_read};
 
 pub(super) const RULE: Rule = Rule {
     entry: &groups::UNASSIGNED_READ,
@@ -33,223 +22,26 @@ pub(super) const RULE: Rule = Rule {
     definite: None,
 };
 
-const OPAQUE: &str =
-    "Before this poll the client did something unknown that may have changed its assignment.";
-const UNRECORDED: &str =
-    "A poll that the history lacks may have assigned the partition to the member.";
-
-/// What a consumer has.
-#[derive(Debug)]
-enum Holding {
-    /// What the assign in this row lists.
-    Listed(usize),
-    /// What its group gave it.
-    Member {
-        /// By topic-partition the row of its last move, and whether the member has had it since.
-        moved: BTreeMap<String, (usize, bool)>,
-        /// The row of its last assignment.
-        assigned: Option<usize>,
-    },
-    /// Anything.
-    Unknown,
-}
-
-#[derive(Debug)]
-struct Client {
-    holding: Holding,
-    /// The row of its last operation of an unknown name.
-    opaque: Option<usize>,
-    /// The topic-partitions that it has paused, each with the row of that pause.
-    paused: BTreeMap<String, usize>,
-}
-
-/// A poll, and the row that shows that its consumer did not have the topic-partition.
-#[derive(Debug, Clone, Copy)]
-struct Details {
-    key: KeyId,
-    offset: Option<i64>,
-    proof: usize,
-    poll: usize,
-    how: &'static str,
-}
-
-impl Holding {
-    /// The row that shows that the consumer lacks the topic-partition, and what it says of it.
-    fn lacks(&self, ctx: &Context<'_>, id: KeyId) -> Option<(usize, &'static str)> {
-        match self {
-            Holding::Listed(row) => {
-                leaves_out(ctx, *row, id).then_some((*row, "assigned partitions without"))
-            }
-            Holding::Member { moved, assigned } => {
-                let (key, assigned) = (ctx.key(id), (*assigned)?);
-                match moved.get(&key).max(moved.get(topic(&key))) {
-                    Some((row, has)) => (!has).then_some((*row, "reported the revocation of")),
-                    None => {
-                        let is_alike = |name: &String| has_partition(name) == has_partition(&key);
-                        let is_known = ctx.history.first() == 0 && moved.keys().all(is_alike);
-                        is_known.then_some((assigned, "reported an assignment without"))
-                    }
-                }
-            }
-            Holding::Unknown => None,
-        }
-    }
-
-    fn change(&mut self, row: usize, one: &Move) {
-        match self {
-            Holding::Member { moved, assigned } if one.names_keys() => {
-                *assigned = one.assigned.then_some(row).or(*assigned);
-                moved.extend(one.keys.iter().map(|key| (key.clone(), (row, one.assigned))));
-            }
-            _ => *self = Holding::Unknown,
-        }
-    }
-}
-
-fn has_partition(name: &str) -> bool {
-    topic(name) != name
-}
-
-/// Whether the assign in this row certainly does not name the topic-partition: each of its names is written as polls write another one.
-fn leaves_out(ctx: &Context<'_>, row: usize, id: KeyId) -> bool {
-    if ctx.index.named(row).binary_search(&id).is_ok() {
-        return false;
-    }
-    let (history, key) = (ctx.history, ctx.key(id));
-    let is_another = |listed: &Scalar| {
-        let name = listed.to_string();
-        let is_alike = has_partition(&name) && has_partition(&key);
-        name != key && name != topic(&key) && (is_alike || history.key_id(listed).is_some())
-    };
-    let asked = history.pair(row).and_then(|invoked| history.keys_of(invoked)).unwrap_or_default();
-    history.keys_of(row).is_some_and(|names| names.iter().chain(asked).all(is_another))
-}
-
-/// Whether the poll may have been that of another consumer, or its application asked for the topic-partition in another way.
-fn is_apart(ctx: &Context<'_>, case: &Details) -> bool {
-    let (history, key) = (ctx.history, ctx.key(case.key));
-    let moving = ctx.moving(history.process(case.poll), case.proof..case.poll);
-    ctx.invoked(case.poll).is_some_and(|invoked| invoked < case.proof && case.proof != case.poll)
-        || history.are_of_two_consumers(case.proof, case.poll)
-        || history.says_at(case.poll, Field::Start)
-        || moving.iter().any(|row| sought(history, *row, &key).is_some())
-}
-
-impl Client {
-    /// Follows an operation, except for its records and its rebalances.
-    fn follow(&mut self, ctx: &Context<'_>, row: usize) {
-        let (op, kind) = (ctx.history.op(row), ctx.history.kind(row));
-        let is_member = matches!(self.holding, Holding::Member { .. });
-        // Without a record of its rebalances, a member may have lost its pauses with its partitions at any time.
-        let is_assignment_known =
-            matches!(self.holding, Holding::Listed(_) | Holding::Member { assigned: Some(_), .. });
-        match (op, kind) {
-            (Op::Pause, Kind::Ok) if is_assignment_known => {
-                self.paused.extend(keys(ctx.history, row).into_iter().map(|key| (key, row)));
-            }
-            (Op::Pause | Op::Send | Op::Commit | Op::Committed | Op::Seek | Op::Query, _) => {}
-            (Op::Poll | Op::Txn, Kind::Ok) if moves(ctx.history, row).is_empty() => {}
-            (Op::Resume, _) => {
-                let resumed = keys(ctx.history, row);
-                // A list that names anything else may mean all partitions.
-                let is_exact =
-                    !resumed.is_empty() && resumed.iter().all(|name| has_partition(name));
-                self.paused.retain(|key, _| is_exact && !resumed.contains(key));
-            }
-            _ => self.paused.clear(),
-        }
-        match (op, kind) {
-            (Op::Assign, Kind::Ok) => self.holding = Holding::Listed(row),
-            (Op::Subscribe, Kind::Invoke | Kind::Ok) if is_member => {}
-            (Op::Assign | Op::Subscribe | Op::Crash | Op::Restart | Op::Close, _) => {
-                self.holding = Holding::Unknown;
-            }
-            (Op::Poll | Op::Txn, Kind::Fail | Kind::Info) if is_member => {
-                self.holding = Holding::Unknown;
-            }
-            (Op::Opaque, _) => self.opaque = Some(row),
-            _ => {}
-        }
-    }
-
-    /// The row of the pause that keeps this topic-partition from it.
-    fn has_paused(&self, ctx: &Context<'_>, id: KeyId) -> Option<(usize, &'static str)> {
-        (!self.paused.is_empty()).then(|| Some((*self.paused.get(&ctx.key(id))?, "paused")))?
-    }
-
-    fn excuse(&self, ctx: &Context<'_>, case: &Details) -> Option<Excuse> {
-        if self.opaque > Some(case.proof) && !ctx.history.claims.states(Claim::AllSeeks) {
-            return Some(Excuse::unless(Claim::AllSeeks, OPAQUE));
-        }
-        let is_member = matches!(self.holding, Holding::Member { .. });
-        (is_member && ctx.history.lacks_amid(Claim::AllPolls))
-            .then(|| Excuse::unless(Claim::AllPolls, UNRECORDED))
-    }
-}
-
 fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
-    let history = ctx.history;
-    let has_logs = history.says(Field::RebalanceLog);
-    if !(has_logs
-        || ctx.walk.has_strays
-        || history.has_op(|op| op.is_rebalance() || op == Op::Pause))
-    {
-        return Cases::default();
-    }
     let mut tally = Tally::new();
-    let mut clients: FxHashMap<Process, Client> = FxHashMap::default();
-    let mut seen = FxHashSet::default();
-    for row in history.client_ops(|op| has_logs || op != Op::Send, |_| true) {
-        let op = history.op(row);
-        if history.kind(row) == Kind::Invoke && matches!(op, Op::Poll | Op::Txn | Op::Send) {
-            continue;
-        }
-        let Some(process) = history.process(row) else { continue };
-        let has_moves = op.is_rebalance() || (has_logs && has_rebalance_log(history, row));
-        if !(has_moves
-            || matches!(op, Op::Assign | Op::Subscribe)
-            || clients.contains_key(&process))
-        {
-            continue;
-        }
-        let client = clients.entry(process).or_insert_with(|| {
-            let joins = Holding::Member { moved: BTreeMap::new(), assigned: None };
-            let holding = if op == Op::Subscribe { joins } else { Holding::Unknown };
-            Client { holding, opaque: None, paused: BTreeMap::new() }
-        });
-        client.follow(ctx, row);
-        let moves = if has_moves { moves(history, row) } else { Vec::new() };
-        let is_moved = |key: KeyId| moves.iter().any(|one| one.is_about(&ctx.key(key)));
-        // Before its first assignment a member has nothing, so that one tells of all records of its poll.
-        if matches!(client.holding, Holding::Member { assigned: None, .. }) {
-            moves.iter().for_each(|one| client.holding.change(row, one));
-        }
-        for records in history.polled(row).filter(|of| !of.is_empty() && !is_moved(of.key)) {
-            let Some((proof, how)) = client
-                .holding
-                .lacks(ctx, records.key)
-                .or_else(|| client.has_paused(ctx, records.key))
-            else {
-                continue;
-            };
-            let case =
-                Details { key: records.key, offset: records.offset(0), proof, poll: row, how };
-            if seen.insert((proof, case.key)) && !is_apart(ctx, &case) {
-                let excuse = client.excuse(ctx, &case);
-                tally.add(Case::new(row, case.key, &[proof, row]).excuse(excuse), case);
-            }
-        }
-        moves.iter().for_each(|one| client.holding.change(row, one));
-    }
+    each_unassigned_read(ctx, &mut |read, excuse| {
+        tally.add(Case::new(read.poll, read.key, &[read.proof, read.poll]).excuse(excuse), read);
+    });
     tally.told(
-        move |Details { key, offset, proof, poll, .. }| {
+        move |UnassignedRead { key, offset, proof, poll, .. }| {
             Description::of_partition(&ctx.key(key), offset)
                 .between(proof, poll)
                 .in_order_of_rows()
                 .fault_at(ctx, poll)
         },
-        move |Details { key, proof, poll, how, .. }, around| {
+        move |UnassignedRead { key, proof, poll, how, .. }, around| {
             let name = ctx.key(key);
+            let how = match how {
+                Lack::NotListed => "assigned partitions without",
+                Lack::Revoked => "reported the revocation of",
+                Lack::NotGiven => "reported an assignment without",
+                Lack::Paused => "paused",
+            };
             let reader = if proof == poll {
                 "yet it".into()
             } else {

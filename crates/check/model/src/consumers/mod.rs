@@ -1,5 +1,6 @@
 //! The consumers: their groups, assignments, commits and positions.
 
+pub mod assignments;
 pub mod commits;
 pub mod deliveries;
 pub mod expiry;

@@ -1,4 +1,4 @@
-//! The tables that every Kafka analysis and the dependency graph share, built once.
+//! The tables of all topic-partitions, built once.
 //!
 //! # What is in it
 //! For every key (topic-partition), a [`KeyIndex`]:

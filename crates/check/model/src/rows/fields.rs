@@ -8,7 +8,7 @@ use perjury_history::{Acks, IsolationLevel, Scalar};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// What an operation may say besides its value. `bearing.rs` lists those that matter beyond its records.
+/// What an operation may say besides its value.
 #[derive(Debug, Clone, Copy)]
 pub enum Field {
     /// The `acks` of its producer.

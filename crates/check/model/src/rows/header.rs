@@ -9,7 +9,7 @@ use perjury_history::{
     Claim, Configuration, Header, PROCESSES, Part, SHRUNK_FROM, Scalar, VARIED_PAST_MS, formats,
 };
 use perjury_report::catalogue::published::{JAVA, LIBRDKAFKA, System};
-use perjury_report::recorded_driver::{RecordedDriver, Title};
+use perjury_report::recorded_driver::RecordedDriver;
 use serde_json::Value;
 
 /// Operations that a plan demands.
@@ -95,35 +95,6 @@ impl Recording<'_> {
     /// The name and the version of the library that Perjury tested through a driver.
     pub fn driven_library(&self) -> Option<&str> {
         self.header.plan["client_library"].as_str()
-    }
-
-    /// The cluster that Perjury tested, with its version, in words.
-    pub fn tested_cluster(&self) -> Option<String> {
-        let Header { cluster, plan, versions, .. } = self.header;
-        let driver = cluster["driver"].as_str().filter(|_| self.recorder == Recorder::Perjury)?;
-        let version = versions.get(driver).unwrap_or(&cluster["version"]).as_str();
-        let version = version.filter(|version| *version != "unknown");
-        let with_version = |name: &str| match version {
-            Some(version) => format!("{name} {version}"),
-            None => format!("{name}, version unknown"),
-        };
-        let named = plan["cluster"]["described_as"].as_str();
-        Some(match RecordedDriver::named(driver).title {
-            Title::Product(product) => match plan["cluster"]["upgrade_to"].as_str() {
-                Some(newer) => format!("{}, upgraded to {newer}", with_version(product)),
-                None => with_version(product),
-            },
-            Title::Running => with_version(named.unwrap_or("a running cluster")),
-            Title::Layout => version
-                .map_or_else(|| with_version(named.unwrap_or("a layout's brokers")), str::to_owned),
-            Title::Image => {
-                let image = cluster["containers"][0]["image"].as_str().unwrap_or("containers");
-                let repository =
-                    image.rsplit('/').next().and_then(|name| name.split([':', '@']).next());
-                with_version(repository.unwrap_or(image))
-            }
-            Title::Driver => with_version(driver),
-        })
     }
 
     /// The brokers and the client that were tested, as far as the header names them.
@@ -222,7 +193,7 @@ impl Recording<'_> {
 }
 
 /// The version of the brokers, if they are Apache Kafka's.
-pub fn kafka_version(header: &perjury_history::Header) -> Option<&str> {
+pub fn kafka_version(header: &Header) -> Option<&str> {
     let driver = header.cluster["driver"].as_str().map(RecordedDriver::named);
     let is_kafka = driver.is_some_and(|driver| driver.is_apache_kafka);
     let listed = header.versions.get("kafka").and_then(Value::as_str);

@@ -1,4 +1,4 @@
-//! Faults and cluster observations: the rows that are not from clients.
+//! Reads a history, and above all the rows that are not from clients.
 
 use super::errors::leaves_open;
 use super::foreign::{elects_unclean, foreign_fault, nature};

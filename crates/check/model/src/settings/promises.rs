@@ -13,7 +13,7 @@
 //! (`min.insync.replicas=1`) and no fsync before the acknowledgement, nothing is promised (KIP-966 describes the case), and neither
 //! if all replicas were hit at once (Kafka design, replication). An fsync helps against a power loss, but not against a damaged disk. Each fault kind declares whether it destroys data
 //! ([`perjury_history::FaultType::takes_data`]). So does the table of the names that other tools use
-//! ([`Effect`](crate::observations::Effect)). `facts::risks` says how far such a fault reaches.
+//! (`rows::foreign`). `risks` says how far such a fault reaches.
 
 use super::in_force::InForce;
 use super::producers::Producers;
