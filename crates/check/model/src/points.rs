@@ -122,7 +122,7 @@ impl<'a, T, const N: usize> Among<'a, T, N> {
     }
 
     /// Those whose figure on this axis is `high` or less.
-    pub fn at_most(self, axis: usize, high: impl TryInto<i64>) -> Self {
+    pub(crate) fn at_most(self, axis: usize, high: impl TryInto<i64>) -> Self {
         self.within(axis, i64::MIN, figure(high))
     }
 
@@ -174,7 +174,7 @@ impl<'a, T, const N: usize> Among<'a, T, N> {
     }
 
     /// The one with the greatest figure on this axis, among those that pass a test.
-    pub fn greatest_that(&self, axis: usize, is_it: impl Fn(&T) -> bool) -> Option<&'a T> {
+    pub(crate) fn greatest_that(&self, axis: usize, is_it: impl Fn(&T) -> bool) -> Option<&'a T> {
         self.best(&|bounds| !bounds[axis].1, &is_it)
     }
 

@@ -4,7 +4,7 @@
 //! them, and the specification says whether Kafka may do that and by which moves. They translate, and do not judge.
 //!
 //! A slice is decided in constant time, and whatever else is wrong with its topic-partition. A case that it does not explain goes on to
-//! `facts::executions`, which searches the whole topic-partition.
+//! `executions::search`, which searches the whole topic-partition.
 
 use super::excuse::Excuse;
 use perjury_spec::{Decision, Slice};

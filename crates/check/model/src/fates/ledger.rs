@@ -2,7 +2,7 @@
 //!
 //! A record is one acknowledged send. The first of these that applies is its fate:
 //! 1. *present* if the final read returned it;
-//! 2. *lost* if a watch has found its topic gone, or if reads prove that (see `facts::losses`, `facts::passed_over` and `facts::last_values`);
+//! 2. *lost* if a watch has found its topic gone, or if reads prove that (see `fates::losses`, `fates::passed_over` and `fates::last_values`);
 //! 3. if the log was seen to start after it: *removed* if retention, compaction or a deletion allowed that by then, else *lost*. A watch
 //!    goes by the retention that it began with;
 //! 4. *removed* if a client asked to delete its topic, or to delete it and the final read does not show the log starting before it;

@@ -9,7 +9,7 @@
 //! - otherwise *resurrected*: an ok operation that was invoked after a poll had skipped it read it.
 //!
 //! Only the picked value of an offset counts, and in the final read also the one acknowledged last; and only if it appears nowhere else
-//! and cannot legally be gone (see `facts::removals`). Of
+//! and cannot legally be gone (see `logs::removals`). Of
 //! all gaps over an offset, the witness is the one invoked last (truncated, stale) or ended first (resurrected). One sweep over the gaps
 //! finds both and assigns each offset once.
 

@@ -6,8 +6,8 @@
 
 use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
-use perjury_model::consumers::assignments::{Lack, UnassignedRead, each_unassigned_read};
 use crate::rule::{Clock, Confirmation, Rule};
+use perjury_model::consumers::assignments::{Lack, UnassignedRead, each_unassigned_read};
 use perjury_model::logs::terms::Since;
 use perjury_model::records::Premise;
 use perjury_report::catalogue::groups;

@@ -2,7 +2,7 @@
 //! The process of a broker ended without a fault, or did not survive its restart.
 //!
 //! # How it is found
-//! From the exits of the processes that Perjury started (see `perjury_model::brokers`). In a watch, restarts are the operator's own.
+//! From the exits of the processes that Perjury started (see `brokers::processes`). In a watch, restarts are the operator's own.
 
 use crate::case::{Case, Cases, Damage, Description, Particulars, Tally};
 use crate::context::Context;

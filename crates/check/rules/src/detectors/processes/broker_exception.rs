@@ -2,7 +2,7 @@
 //! A broker logged a panic or an internal exception.
 //!
 //! # How it is found
-//! From the stack traces in the history (see `perjury_model::brokers`). Each class and place is a finding of its own.
+//! From the stack traces in the history (see `brokers::processes`). Each class and place is a finding of its own.
 
 use crate::case::{Case, Cases, Damage, Description, Particulars, Tally};
 use crate::context::Context;
