@@ -1,4 +1,4 @@
-//! Turns a history into a report: history, model, cases, judgement, causes, report. [`run`] has the whole way.
+//! Turns a history into a report: history, model, cases, judgement, causes, report. `run` has the whole way.
 
 use crate::catalogue::published::System;
 use crate::conclusion::{self, Figures, Stages};
@@ -150,7 +150,7 @@ fn of_effects(history: &History, options: &Options) -> Option<Report> {
 mod tests {
     use super::*;
     use crate::verdict::coverage::CoverageCheck;
-    use perjury_sim::Defect;
+    use perjury_sim::{Defect, generate};
     use std::sync::Mutex;
 
     /// The positions in [`RULES`] of the detectors that were called.

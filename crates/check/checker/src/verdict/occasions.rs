@@ -77,10 +77,8 @@ fn disturbed_sends(ctx: &Context<'_>) -> usize {
 /// and when it ends. In between, a send that succeeds has met a broker that works.
 fn disturbed_rows(fault: &Fault) -> Vec<(usize, usize)> {
     let (first, last) = (fault.row, fault.healed_in.unwrap_or(usize::MAX));
-    let hits_sends =
-        fault.nature.api.as_ref().is_none_or(|api| api.eq_ignore_ascii_case("Produce"));
     match fault.is_of_frames() {
-        true => Vec::from_iter(hits_sends.then_some((first, last))),
+        true => Vec::from_iter(fault.may_hit_sends().then_some((first, last))),
         false => vec![
             (first, fault.injected_in.unwrap_or(first)),
             (fault.released_in.unwrap_or(last), last),

@@ -187,6 +187,12 @@ impl Fault {
         matches!(self.f.parse().map(FaultType::domain), Ok(FaultDomain::Frames))
     }
 
+    /// Whether it is not confined to another API than Produce.
+    #[must_use]
+    pub fn may_hit_sends(&self) -> bool {
+        self.nature.api.as_ref().is_none_or(|api| api.eq_ignore_ascii_case("Produce"))
+    }
+
     /// When it really began, which may be before it was recorded.
     #[must_use]
     pub fn began(&self) -> Option<i64> {
