@@ -47,9 +47,10 @@ pub(crate) fn cycles(files: &[PathBuf], read: impl Fn(&Path) -> String) -> Vec<S
     let mut breaches = Vec::new();
     for (name, depth) in WITHOUT_CYCLES {
         let sources = format!("crates/{name}/src");
-        let modules = BTreeMap::from_iter(
-            files.iter().filter_map(|file| Some((module(&sources, file)?, file))),
-        );
+        // Tests may import anything, also from a file of their own.
+        let own_files = files.iter().filter(|file| !file.ends_with("tests.rs"));
+        let modules =
+            BTreeMap::from_iter(own_files.filter_map(|file| Some((module(&sources, file)?, file))));
         let mut edges = Vec::new();
         for (own, file) in &modules {
             let children = modules.keys().filter(|other| other[..other.len() - 1] == own[..]);
