@@ -1,6 +1,6 @@
 //! The records of a share group and the events that may have hit them, in the terms of the specification.
 
-use crate::answer::Answer;
+use crate::brokers::exposure::{Exposure, Risk};
 use crate::brokers::faults::{Fault, ShareFetchEffect};
 use crate::excuses::event::Event;
 use crate::excuses::excuse::Excuse;
@@ -280,19 +280,23 @@ impl Partition<'_> {
 
 impl Events for Partition<'_> {
     fn has_election(&self, from: i64, to: i64) -> bool {
-        let around = self.ctx.around;
-        if around.cluster.leaders.records_failovers(self.key, from) {
-            around.cluster.leaders.failover(self.key, Period { from, to }) != Answer::RuledOut
+        let (cluster, exposed) = (self.ctx.cluster, self.ctx.cluster.exposures.of(self.key));
+        if exposed.is_recorded(from) {
+            exposed.recent(Risk::Leader, Period { from, to }, |_| true).is_some()
         } else {
             // Perjury records every leader that it sees.
-            around.cluster.leader_changes.next(Some(self.key), from).is_some()
+            cluster.leader_changes.next(Some(self.key), from).is_some()
         }
     }
 
     fn has_former_leader(&self, since: i64, asked: i64, answered: i64) -> bool {
-        let fetch = Period { from: asked, to: answered };
-        self.has_election(since, answered)
-            && !self.ctx.cluster.former_leaders_were_gone(self.key, since, fetch)
+        let exposed = self.ctx.cluster.exposures.of(self.key);
+        if !exposed.is_recorded(since) {
+            return self.has_election(since, answered);
+        }
+        // A leader that was deposed before the record was sent never showed it to anybody.
+        let had_record = |one: &Exposure| one.elected.is_none_or(|elected| since <= elected);
+        exposed.find(Risk::Leader, Period { from: asked, to: answered }, had_record).is_some()
     }
 
     fn has_lost_connection(&self, from: i64, to: i64) -> bool {

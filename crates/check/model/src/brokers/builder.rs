@@ -2,7 +2,9 @@
 
 use super::cluster::Cluster;
 use super::faults::{ForeignFault, Nature};
-use super::leaders::{Election, Leaders, Observations, ObservedPartition};
+use super::leaders::{Election, ObservedPartition};
+use crate::brokers::exposure::Exposures;
+use crate::brokers::leaders::ElectionRequest;
 use perjury_history::note::{ClusterNote, FaultNote, FaultPhase, Observation};
 use perjury_history::stored::{LateEnd, StoredLog};
 use std::collections::BTreeMap;
@@ -28,6 +30,7 @@ pub struct Builder {
     answered_epochs: BTreeMap<String, i64>,
     /// Answers to clients with another leader epoch than the answer before.
     elections_in_answers: BTreeMap<String, Vec<Election>>,
+    requests: Vec<ElectionRequest>,
 }
 
 impl Builder {
@@ -76,9 +79,14 @@ impl Builder {
         }
     }
 
+    /// Takes in a request for an unclean election.
+    pub fn unclean_election(&mut self, request: ElectionRequest) {
+        self.requests.push(request);
+    }
+
     /// Takes in a part of a log that the run has read from segments.
-    pub fn stored_log(&mut self, log: StoredLog) {
-        self.cluster.stored.see(log);
+    pub fn stored_log(&mut self, row: usize, log: StoredLog) {
+        self.cluster.stored.see(row, log);
     }
 
     /// Takes in all EndTxn requests that the proxy delivered late.
@@ -94,14 +102,18 @@ impl Builder {
     /// What the rows have shown.
     #[must_use]
     pub fn finish(self, Recorded { watches_leaders, has_all_faults }: Recorded) -> Cluster {
-        let Builder { mut cluster, other_elections, elections_in_answers, .. } = self;
+        let Builder { mut cluster, other_elections, elections_in_answers, requests, .. } = self;
         cluster.logs.finish();
         let replicas = cluster.logs.brokers_with_replicas().filter(|_| watches_leaders);
         cluster.faults.finish(|node| replicas.as_ref().is_none_or(|all| all.contains(&node)));
         cluster.leader_changes.finish();
         let mut partitions = BTreeMap::<String, ObservedPartition>::new();
-        for (key, leaders) in cluster.logs.leaderships() {
-            partitions.entry(key.clone()).or_default().leaders = leaders;
+        for (key, mut one) in cluster.logs.observed() {
+            let is_led = !one.leaders.is_empty();
+            let holders = || replicas.clone().filter(|_| is_led);
+            one.replicas = one.replicas.filter(|_| watches_leaders).or_else(holders);
+            (one.is_watched, one.has_all_faults) = (watches_leaders, has_all_faults);
+            partitions.insert(key.clone(), one);
         }
         for (key, elections) in elections_in_answers {
             let partition = partitions.entry(key).or_default();
@@ -113,13 +125,8 @@ impl Builder {
         for (key, elections) in other_elections {
             partitions.entry(key).or_default().elections.extend(elections);
         }
-        cluster.leaders = Leaders::new(Observations {
-            partitions,
-            faults: cluster.faults.of_brokers(),
-            foreign_faults: cluster.faults.foreign_period(),
-            watches_leaders,
-            has_all_faults,
-        });
+        cluster.exposures =
+            Exposures::new(partitions, replicas, requests, (&cluster.faults, &cluster.logs));
         cluster
     }
 }

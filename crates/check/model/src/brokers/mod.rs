@@ -3,6 +3,7 @@
 pub mod builder;
 pub mod cluster;
 pub mod data_loss;
+pub mod exposure;
 pub mod faults;
 pub mod leader_changes;
 pub mod leaders;

@@ -5,7 +5,9 @@
 
 use crate::answer::Answer;
 use crate::brokers::cluster::Cluster;
+use crate::brokers::exposure::{Risk, Span};
 use crate::brokers::stored::{StoredMarker, StoredRecord};
+use crate::period::Period;
 use perjury_history::{Kind, Process};
 use std::collections::BTreeMap;
 
@@ -224,8 +226,10 @@ impl Cluster {
     /// How a transaction ended in a log. `values` are its records there in the order of sending.
     #[must_use]
     pub fn ending(&self, key: &str, own: &Transaction, values: &[i64]) -> Answer<Ending> {
-        // A marker has the time of its broker's clock.
-        if self.faults.first_clock_change().is_some() {
+        // A marker has the time of its leader's clock.
+        let (first, last) = (own.invoked.unwrap_or(0), self.stored.read_in(key).unwrap_or(0));
+        let span = Span { first, last, period: Period::ALWAYS };
+        if self.exposures.of(key).find(Risk::Clock, span, |one| one.reaches_leader).is_some() {
             return Answer::NotRecorded;
         }
         let copies = values.iter().filter_map(|value| self.stored.copies(key, *value).event());

@@ -33,7 +33,7 @@ mod watched;
 mod witness;
 
 pub use bounds::{
-    Deletion, Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH, deletions, ends,
+    Deletion, Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH, Request, deletions, ends,
 };
 pub use clients::Settings;
 pub(crate) use clients::{Levels, configuration};

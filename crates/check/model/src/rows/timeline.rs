@@ -51,8 +51,6 @@ impl Described {
 pub struct FaultTimeline {
     /// What the rows about faults, leaders, replicas and brokers show. It is empty until the history's claims are settled.
     pub cluster: Cluster,
-    /// The rows of the requests for unclean elections.
-    pub(crate) unclean_elections: Vec<usize>,
     /// The first row that may have removed records, topics or offsets, without naming them in a known form.
     pub unfollowed: Option<usize>,
     /// How long the cluster took to form.
@@ -84,8 +82,8 @@ pub struct FaultTimeline {
     /// The topics that clients deleted, each with the row by which that may have been done; `None` while the deletion is in progress.
     pub(super) deleted: BTreeMap<String, Option<usize>>,
     pub(super) successors: BTreeMap<String, Successor>,
-    /// Before this row clients only prepared topics and groups.
-    pub(super) set_up: usize,
+    /// The first row in which clients worked with each topic, or with one that they do not name. Empty unless a topic is deleted.
+    pub(super) first_uses: BTreeMap<Option<String>, usize>,
     /// The topics that were deleted and recreated since.
     pub recreated: BTreeSet<String>,
     /// Their final ids, if the cluster reported them.

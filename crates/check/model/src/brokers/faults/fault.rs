@@ -1,6 +1,7 @@
 //! One fault, and what it can do.
 
 use crate::brokers::leaders::Impact;
+use crate::period::Period;
 use perjury_history::note::{FaultNote, FaultPhase};
 use perjury_history::{FaultCost, FaultDomain, FaultType, ProcessEffect};
 use std::collections::BTreeMap;
@@ -57,7 +58,7 @@ pub struct ElectionTime {
     /// How long it took, in milliseconds.
     pub ms: u64,
     /// From when to when, if that is known.
-    pub period: Option<crate::period::Period>,
+    pub period: Option<Period>,
 }
 
 /// One fault, from its injection to its healing.
@@ -87,6 +88,8 @@ pub struct Fault {
     pub healed_in: Option<usize>,
     /// The row in which its healing began.
     pub released_in: Option<usize>,
+    /// When that was.
+    pub released: Option<i64>,
     /// Whether an independent observation proves that it took effect.
     pub witnessed: bool,
     /// Why that is believed, or not.
@@ -132,6 +135,7 @@ impl Fault {
             healed: None,
             healed_in: None,
             released_in: None,
+            released: None,
             witnessed: false,
             why: None,
             hit_leader: false,
@@ -169,10 +173,34 @@ impl Fault {
         }
         match note.phase {
             FaultPhase::Injected => self.injected_in = Some(row),
-            FaultPhase::Heal => self.released_in = Some(row),
+            FaultPhase::Heal => (self.released, self.released_in) = (time, Some(row)),
             FaultPhase::Healed => (self.healed, self.healed_in) = (time, Some(row)),
             _ => {}
         }
+    }
+
+    /// When it lasted. One without a start has always been, and one that was never healed lasts for ever.
+    pub fn period(&self) -> Period {
+        Period { from: self.start.unwrap_or(i64::MIN), to: self.healed.unwrap_or(i64::MAX) }
+    }
+
+    /// Whether it can have hit this broker.
+    pub(crate) fn hits(&self, node: i32) -> bool {
+        self.nodes.is_empty() || self.nodes.contains(&node) || self.is_aimed_at_all()
+    }
+
+    /// Whether it had killed this broker by this time, and not yet started it again.
+    pub(crate) fn keeps_dead(&self, node: i32, time: i64) -> bool {
+        self.witnessed
+            && self.nodes.contains(&node)
+            && self.start.is_some_and(|start| start <= time)
+            && self.released.or(self.healed).is_none_or(|started| time <= started)
+            && self.kills()
+    }
+
+    /// Whether its brokers may lose data that they had written.
+    pub(crate) fn takes_data(&self) -> bool {
+        self.nature.effect == Effect::TakesData
     }
 
     /// What it can cost, if it is one of Perjury's kinds.
@@ -185,6 +213,12 @@ impl Fault {
     #[must_use]
     pub fn is_of_frames(&self) -> bool {
         matches!(self.f.parse().map(FaultType::domain), Ok(FaultDomain::Frames))
+    }
+
+    /// Whether it is not confined to another API than Produce.
+    #[must_use]
+    pub fn may_hit_sends(&self) -> bool {
+        self.nature.api.as_ref().is_none_or(|api| api.eq_ignore_ascii_case("Produce"))
     }
 
     /// When it really began, which may be before it was recorded.
