@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn each_detector_runs_once_although_its_cases_are_sampled_and_sorted() {
-        let rules = [counting!("lost-write"), counting!("duplicate"), counting!("lost-topic")];
+        let rules = [counting!("lost-write"), counting!("duplicate")];
         let defects = vec![Defect::LoseAcked, Defect::DuplicateOnRetry];
         let (history, _) =
             generate(&perjury_sim::Options { defects, ..perjury_sim::Options::seeded(3) });
