@@ -9,6 +9,7 @@ use crate::chain::{self, elected};
 use crate::context::Context;
 use crate::proof::{PossibleCause, Proof};
 use perjury_model::Period;
+use perjury_model::brokers::exposure::Risk;
 use perjury_model::brokers::replicas::LeaderEpoch;
 use perjury_model::rows::{Ends, FIGURES, HIGH_WATERMARK, LEADER_EPOCH, Op, period};
 use perjury_report::catalogue::causes;
@@ -91,7 +92,11 @@ pub(crate) fn possible_causes(
     let is_query =
         |row: &&usize| matches!(ctx.history.op(**row), Op::ListOffsets | Op::OffsetsForTimes);
     let asked = *case.rows.iter().rfind(is_query)?;
-    ctx.cluster.leaders.election(case.partition, period(ctx.history, ctx.began(asked), asked))?;
+    let request = period(ctx.history, ctx.began(asked), asked);
+    ctx.cluster
+        .exposures
+        .of(case.partition)
+        .recent(Risk::Leader, request, |one| one.elected.is_some())?;
     let both = [causes::DEPOSED_LEADER_ANSWERS, causes::NEW_LEADER_BEHIND].map(PossibleCause::new);
     prove(ctx, case).is_none().then(|| both.into())
 }

@@ -80,6 +80,7 @@ mod shrink;
 mod specified;
 mod stream;
 mod subject;
+mod tested;
 mod verdict;
 
 use perjury_report::{catalogue, phrases, words};

@@ -2,7 +2,7 @@
 
 use crate::case::{Case, Cases, Damage};
 use crate::context::Context;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_model::rows::Recording;
 use perjury_model::values::Claim;

@@ -3,9 +3,7 @@
 use super::traces::first_cut;
 use crate::consumers::expiry::may_expire;
 use crate::logs::Logs;
-use crate::logs::terms::Since;
 use crate::rows::Op;
-use crate::settings::risks::Rows;
 use perjury_history::IsolationLevel::ReadUncommitted;
 use perjury_history::{Claim, KeyId};
 use perjury_spec::trace::{
@@ -22,15 +20,11 @@ pub(super) fn widen(ctx: &Logs<'_>, (id, name): (KeyId, &str), partition: &mut P
     if !history.claims.states(Claim::StartedEmpty) && !begins_with_a_send(partition) {
         partition.lacks.insert(Claim::StartedEmpty);
     }
-    let weakest = ctx.promises.under(ctx.terms(
-        Some(id),
-        &[],
-        Rows::since(ctx.first_use(id)),
-        Since::FirstUse,
-    ));
+    let weakest = ctx.promises.under(ctx.terms(&[], ctx.until(Some(id), usize::MAX)));
     let retention = weakest.retention_of(|| (name.to_owned(), (0, usize::MAX)));
     let may_lose = !history.claims.has(Claim::AllFaults) || ctx.around.is_deleted(history.key(id));
-    let cut = (weakest.unclean() || weakest.storage_at_risk()).then(|| first_cut(ctx, &weakest));
+    let cut =
+        (weakest.unclean() || weakest.storage_at_risk()).then(|| first_cut(ctx, id, &weakest));
     let calm =
         ctx.around.final_read.as_ref().filter(|_| ctx.around.is_final_read_calm(history, name));
     partition.topic = Topic {
@@ -42,7 +36,7 @@ pub(super) fn widen(ctx: &Logs<'_>, (id, name): (KeyId, &str), partition: &mut P
         offsets_expire: may_expire(ctx),
         ends_by: None,
     };
-    let has_ages = retention.has_age_limit() && ctx.beginnings().go_by_the_clock(ctx);
+    let has_ages = retention.has_age_limit() && ctx.beginnings().go_by_the_clock(ctx, id);
     partition.operations.iter_mut().for_each(|operation| loosen(ctx, operation, has_ages));
     true
 }

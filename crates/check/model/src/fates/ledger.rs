@@ -2,7 +2,7 @@
 //!
 //! A record is one acknowledged send. The first of these that applies is its fate:
 //! 1. *present* if the final read returned it;
-//! 2. *lost* if a watch has found its topic gone, or if reads prove that (see `facts::losses`, `facts::passed_over` and `facts::last_values`);
+//! 2. *lost* if a watch has found its topic gone, or if reads prove that (see `fates::losses`, `fates::passed_over` and `fates::last_values`);
 //! 3. if the log was seen to start after it: *removed* if retention, compaction or a deletion allowed that by then, else *lost*. A watch
 //!    goes by the retention that it began with;
 //! 4. *removed* if a client asked to delete its topic, or to delete it and the final read does not show the log starting before it;
@@ -19,8 +19,8 @@ use super::losses;
 use super::passed_over::Class;
 use super::reads::{Fate, Log, Proof, Proved, Record};
 use crate::executions::search::Opinion;
-use crate::logs::elections::Reach;
-use crate::logs::terms::{Since, Terms};
+use crate::logs::scope::{Reach, Scope};
+use crate::logs::terms::Terms;
 use crate::options::Contract;
 use crate::records::{OF_COPIES, OF_LOSS, Records, Sign, Slot};
 use crate::rows::{Op, is_partly_answered};
@@ -303,15 +303,8 @@ impl Log<'_> {
             Some(Proof::Start(start)) => Reach::of_start(ctx, self.key, start),
             Some(Proof::Topic | Proof::Shortened(_)) | None => Reach::Log,
         };
-        let is_uncut = ctx.is_uncut(self.id, offset, rows, reach);
-        Damaged {
-            writer,
-            was_read,
-            slot,
-            offset,
-            terms: ctx.terms(Some(self.id), &[writer], rows, Since::Operations).uncut(is_uncut),
-            proof,
-        }
+        let scope = Scope { offset, reach, ..Scope::whole(Some(self.id), rows) };
+        Damaged { writer, was_read, slot, offset, terms: ctx.terms(&[writer], scope), proof }
     }
 
     #[inline]

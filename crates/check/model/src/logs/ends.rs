@@ -71,6 +71,20 @@ impl Logs<'_> {
         *all[id.index()].get_or_init(|| key.slots().map(began).min().flatten().unwrap_or(0))
     }
 
+    /// The first row in which a record was sent that some version of a log had at this offset or beyond it.
+    pub(super) fn first_sent_from(&self, id: KeyId, offset: i64) -> Option<usize> {
+        let all = self.first_sends.get_or_init(|| vec![OnceLock::new(); self.index.keys_len()]);
+        let key = self.index.key(id);
+        let rows = all[id.index()].get_or_init(|| {
+            let sent = |slot: Slot| key.first_sent_at(slot).unwrap_or(0);
+            let first = |place: u32| key.values_at(place).into_iter().map(sent).min().unwrap_or(0);
+            let mut rows = Vec::from_iter((0..).take(key.len()).map(first));
+            (1..rows.len()).rev().for_each(|at| rows[at - 1] = rows[at - 1].min(rows[at]));
+            rows
+        });
+        rows.get(key.index_from(offset) as usize).copied()
+    }
+
     /// Why a log may be longer than [`Logs::end_of`] says.
     pub fn unrecorded_sends(&self) -> Option<Excuse> {
         const RULE: &str = "A producer that is not in the history may have made the log longer.";

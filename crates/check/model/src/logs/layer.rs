@@ -19,6 +19,8 @@ pub struct Logs<'a> {
     sightings: OnceLock<Vec<Sightings>>,
     pub(super) certain_ends: OnceLock<Vec<OnceLock<Option<i64>>>>,
     pub(super) first_uses: OnceLock<Vec<OnceLock<usize>>>,
+    /// By topic-partition and place, the first row in which a record at that place or a later one was sent.
+    pub(super) first_sends: OnceLock<Vec<OnceLock<Vec<usize>>>>,
     pub(super) stable: OnceLock<BTreeSet<KeyId>>,
     pub(super) stored: OnceLock<FxHashSet<(KeyId, Slot)>>,
 }
@@ -43,6 +45,7 @@ impl<'a> Logs<'a> {
             sightings,
             certain_ends,
             first_uses,
+            first_sends: OnceLock::new(),
             stable,
             stored,
         }

@@ -5,6 +5,7 @@ pub mod elections;
 pub mod ends;
 mod layer;
 pub mod removals;
+pub mod scope;
 pub mod short_logs;
 pub mod sightings;
 pub mod starts;

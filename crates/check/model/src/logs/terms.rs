@@ -3,14 +3,18 @@
 //! Topics have their own settings, settings change, producers differ, and some faults suspend promises for a while. Rules find what the
 //! strongest promises of a history prohibit. Each case and each damaged record is then judged by its own [`Terms`].
 
-use super::elections::Reach;
 use super::layer::Logs;
+use super::scope::{Scope, Since};
+use crate::answer::Answer;
+use crate::brokers::exposure::{Exposure, Risk};
+use crate::brokers::leaders::Failover;
 use crate::settings::in_force::Durability;
 use crate::settings::producers::Weakest;
 use crate::settings::promises::Promises;
 use crate::settings::risks::{Harms, Rows};
 use perjury_history::KeyId;
 use std::borrow::Cow;
+use std::cell::Cell;
 
 /// How the promises of one case differ from the strongest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -20,6 +24,8 @@ pub struct Terms {
     harms: Harms,
     /// Whether no election can have caused it, so that the settings which let one lose records permit nothing.
     pub is_uncut: bool,
+    /// Whether no unclean one can.
+    is_clean: bool,
 }
 
 impl Terms {
@@ -28,25 +34,21 @@ impl Terms {
         Terms { is_uncut, ..self }
     }
 
+    /// Only what they say of elections.
+    pub fn of_elections(self) -> Terms {
+        Terms { is_uncut: self.is_uncut, is_clean: self.is_clean, ..Terms::default() }
+    }
+
     /// The same without the faults that cut logs.
     pub fn unharmed(self) -> Terms {
         Terms { harms: Harms::default(), ..self }
     }
 }
 
-/// Since when a fault that cuts logs may explain a case.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Since {
-    /// Since the first of its operations began: it rests on nothing older.
-    Operations,
-    /// Since its topic-partition was first used: positions and committed offsets outlast the records that they point to.
-    FirstUse,
-}
-
 impl Promises {
     /// The terms of what every fault of the history reaches.
     pub fn worst_faults(&self) -> Terms {
-        Terms { harms: self.risks.during(Rows::since(0), &|_| true), ..Terms::default() }
+        Terms { harms: self.worst, ..Terms::default() }
     }
 
     /// These promises under the terms of one case.
@@ -58,7 +60,7 @@ impl Promises {
         terms.topic.inspect(|topic| topic.apply(&mut own.config));
         own.adopt(terms.producers);
         own.harms = terms.harms;
-        if terms.is_uncut {
+        if terms.is_uncut || terms.is_clean {
             (own.config.unclean_leader_election, own.harms.elects_unclean) = (Some(false), false);
         }
         own.is_uncut = terms.is_uncut;
@@ -67,21 +69,17 @@ impl Promises {
 }
 
 impl Logs<'_> {
-    /// The terms of what these operations did in a topic-partition, over these rows.
-    pub fn terms(
-        &self,
-        id: Option<KeyId>,
-        operations: &[usize],
-        rows: Rows,
-        since: Since,
-    ) -> Terms {
+    /// The terms of what these operations did.
+    pub fn terms(&self, operations: &[usize], scope: Scope) -> Terms {
         let promises = self.promises;
-        let name = || id.map(|id| self.key(id)).unwrap_or_default();
+        let name = || scope.id.map(|id| self.key(id)).unwrap_or_default();
         Terms {
-            topic: promises.topics_differ.then(|| promises.in_force.during(&name(), rows)),
+            topic: promises.topics_differ.then(|| promises.in_force.during(&name(), scope.rows)),
             producers: promises.weakest(self.history, operations),
-            harms: promises.risks.first.map(|_| self.harms(id, rows, since)).unwrap_or_default(),
-            is_uncut: false,
+            harms: self.harms(scope),
+            is_uncut: self.is_uncut(scope),
+            is_clean: promises.unclean()
+                && self.election(scope, Risk::UncleanElection) == Answer::RuledOut,
         }
     }
 
@@ -96,46 +94,50 @@ impl Logs<'_> {
     /// Whether a log may have lost committed records between its first use and this row.
     pub fn may_be_cut(&self, id: Option<KeyId>, last: usize) -> bool {
         let promises = self.promises;
-        let harms = |_| self.harms(id, Rows { first: last, last }, Since::FirstUse);
-        promises.unclean()
-            || promises.risks.first.map(harms).is_some_and(|harms| promises.is_cut_by(harms))
-    }
-
-    fn harms(&self, id: Option<KeyId>, rows: Rows, since: Since) -> Harms {
-        let harms = self.harms_to(id, rows, since, &|_| true);
-        // A follower fetches again what a power loss has taken. Clients meet that loss only if it becomes the leader first.
-        let is_of_leader_alone = |id: &KeyId| {
-            harms == Harms { hits_some: true, ..Harms::default() }
-                && !self.promises.reads_from_followers()
-                && !self.rests_on_coordinator(*id, Reach::Log)
-        };
-        let Some(key) = id.filter(is_of_leader_alone).map(|id| self.key(id)) else { return harms };
-        self.harms_to(id, rows, since, &|node| self.cluster.leaders.may_have_led(&key, *node))
-    }
-
-    /// What the faults of the nodes that `matter` may have done.
-    fn harms_to(
-        &self,
-        id: Option<KeyId>,
-        rows: Rows,
-        since: Since,
-        matter: &dyn Fn(&i32) -> bool,
-    ) -> Harms {
-        // Clocks that disagree may put a fault anywhere.
-        let rows = if self.clock_doubt.is_some() { Rows::since(0) } else { rows };
-        if since == Since::FirstUse {
-            let first = id.map_or(0, |id| self.first_use(id)).min(rows.first);
-            return self.promises.risks.during(Rows { first, ..rows }, matter);
+        if !promises.unclean() && !promises.risks.has_any {
+            return false;
         }
-        // A single replica is its leader. The coordinator of a transaction may be anywhere.
-        let is_alone = |id: &KeyId| {
-            self.promises.config.replication_factor == Some(1)
-                && !self.index.key(*id).producers.has_transactions
+        let scope = self.until(id, last);
+        (promises.unclean() && self.election(scope, Risk::UncleanElection) != Answer::RuledOut)
+            || promises.is_cut_by(self.harms(scope))
+    }
+
+    /// The fault that may have destroyed data on which a case rests.
+    pub fn data_loss_for(&self, scope: Scope) -> Option<Failover> {
+        let is_met = |one: &Exposure| self.promises.risks.is_met(one);
+        let any = || self.other_exposure(self.until(None, scope.rows.last), Risk::Storage, &is_met);
+        Some(self.own_exposure(scope, Risk::Storage, &is_met).or_else(any)?.event)
+    }
+
+    /// The row before which no fault and no request for an election can have cut a log.
+    pub(crate) fn first_harm(&self, id: KeyId) -> Option<usize> {
+        let risks = &self.promises.risks;
+        let first = Cell::new(risks.has_unplaced().then_some(0));
+        let note = |one: &Exposure| {
+            first.set(
+                first.get().into_iter().chain(risks.is_met(one).then_some(one.span.first)).min(),
+            );
+            false
         };
-        let replicas = id.filter(is_alone).and_then(|id| self.cluster.logs.of(&self.key(id)));
-        let terms = replicas.map_or(&[][..], |replicas| replicas.leaders());
-        self.promises.risks.during(rows, &|node| {
-            matter(node) && (terms.is_empty() || terms.iter().any(|term| term.node == *node))
-        })
+        for risk in [Risk::Storage, Risk::RequestedElection] {
+            self.is_exposed(self.until(Some(id), usize::MAX), risk, &note);
+        }
+        first.get()
+    }
+
+    /// All that a log held from its first use until this row.
+    pub(crate) fn until(&self, id: Option<KeyId>, last: usize) -> Scope {
+        let first = id.map_or(0, |id| self.first_use(id)).min(last);
+        Scope { since: Since::FirstUse, ..Scope::whole(id, Rows { first, last }) }
+    }
+
+    fn harms(&self, scope: Scope) -> Harms {
+        self.promises.risks.harms(&|risk, is_it| self.is_exposed(scope, risk, is_it))
+    }
+
+    fn is_exposed(&self, scope: Scope, risk: Risk, is_it: &dyn Fn(&Exposure) -> bool) -> bool {
+        self.own_exposure(scope, risk, is_it)
+            .or_else(|| self.other_exposure(scope, risk, is_it))
+            .is_some()
     }
 }

@@ -7,10 +7,13 @@ use super::overall::Overall;
 use super::slot::Slot;
 use crate::answer::Answer;
 use crate::brokers::cluster::Cluster;
+use crate::brokers::exposure::Span;
 use crate::brokers::stored::StoredRecord;
 use crate::options::Options;
+use crate::period::Period;
 use crate::rows::{Clocks, Deletion, Ends, FaultTimeline, Field, Recording, Settings};
 use crate::settings::promises::Promises;
+use crate::settings::risks::Rows;
 use perjury_history::{
     Acks, Claim, IsolationLevel, KeyId, Kind, MopRef, RecordMeta, Scalar, ValueId,
 };
@@ -271,5 +274,13 @@ impl<'a> Records<'a> {
     /// Whether the operation that completed at `row` is ok.
     pub fn is_ok(&self, row: usize) -> bool {
         self.history.kind(row) == Kind::Ok
+    }
+
+    /// These rows with their times. Clocks that disagree may put an event anywhere.
+    pub(crate) fn span(&self, rows: Rows) -> Span {
+        if self.clock_doubt.is_some() {
+            return Period::ALWAYS.into();
+        }
+        self.promises.risks.span(self.history, rows)
     }
 }

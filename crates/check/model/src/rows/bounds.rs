@@ -23,6 +23,39 @@ pub struct Ends {
     pub beginning: Option<i64>,
 }
 
+/// A request to the leader of a topic-partition.
+#[derive(Debug, Clone, Copy)]
+pub struct Request {
+    /// The row in which it began.
+    pub(crate) asked: usize,
+    /// The row of its answer.
+    pub(crate) answered: usize,
+    /// The leader epoch in its answer.
+    pub(crate) epoch: Option<i64>,
+}
+
+impl Request {
+    /// One whose answer has no leader epoch.
+    pub fn between(asked: usize, answered: usize) -> Request {
+        Request { asked, answered, epoch: None }
+    }
+}
+
+impl Ends {
+    /// The request, with the leader epoch of its answer.
+    #[must_use]
+    pub fn request(&self) -> Request {
+        Request { asked: self.invoked, answered: self.row, epoch: self.figures[LEADER_EPOCH] }
+    }
+
+    /// That for one of its figures. The last stable offset takes a request of its own, whose leader epoch is not recorded.
+    #[must_use]
+    pub fn request_of(&self, figure: usize) -> Request {
+        let request = self.request();
+        Request { epoch: request.epoch.filter(|_| figure != LAST_STABLE), ..request }
+    }
+}
+
 /// The names of [`Ends::figures`] in words.
 pub const FIGURES: [&str; 4] =
     ["end offset", "high watermark", "last stable offset", "leader epoch"];

@@ -1,12 +1,13 @@
 //! Questions about leaders in the time between two rows.
 
+use super::bounds::Request;
 use super::recording::Recording;
 use super::timeline::FaultTimeline;
 use crate::brokers::leaders::{ELECTION_DELAY_NS, Failover};
 use crate::period::Period;
 
 impl FaultTimeline {
-    /// The event through which a topic-partition may have had two leaders between two rows.
+    /// The event through which a topic-partition may have had two leaders between two rows, or shortly before them.
     pub fn failover(
         &self,
         history: &Recording<'_>,
@@ -17,29 +18,34 @@ impl FaultTimeline {
         self.cluster.failover(key, period(history, from, to))
     }
 
-    /// The event through which its leader, a follower or a coordinator may have failed between two rows.
-    pub fn any_failover(
+    /// The event after which a deposed or restarted leader can have answered a request without what was known in the row `since`.
+    pub(crate) fn former_leader(
         &self,
         history: &Recording<'_>,
         key: &str,
-        from: usize,
-        to: usize,
+        since: usize,
+        Request { asked, answered, epoch }: Request,
     ) -> Option<Failover> {
-        self.cluster.any_failover(key, period(history, from, to))
+        let since = history.time(since).unwrap_or(i64::MIN);
+        self.cluster.former_leader(key, since, period(history, asked, answered), epoch)
     }
 
-    /// As [`Self::failover`], except that a fault of an unknown name deposes no leader.
-    pub(crate) fn shows_failover(
+    /// Whether there is such an event during the request itself. A fault of an unknown name is none.
+    pub(crate) fn shows_former_leader(
         &self,
         history: &Recording<'_>,
         key: &str,
-        from: usize,
-        to: usize,
+        request: Request,
     ) -> bool {
-        self.cluster.leaders.failover(key, period(history, from, to)).event().is_some()
+        let Request { asked, answered, epoch } = request;
+        self.cluster
+            .exposures
+            .of(key)
+            .former_leader(period(history, asked, answered), epoch)
+            .is_some()
     }
 
-    /// Whether no fault reached a broker and the topic-partition kept its leader between two rows, or shortly before them.
+    /// Whether every replica worked and the topic-partition kept its leader between two rows, or shortly before them.
     pub(crate) fn is_steady(
         &self,
         history: &Recording<'_>,
@@ -49,18 +55,18 @@ impl FaultTimeline {
     ) -> bool {
         let Period { from, to } = period(history, first, last);
         self.cluster
-            .leaders
+            .exposures
             .is_steady(key, Period { from: from.saturating_sub(ELECTION_DELAY_NS), to })
     }
 
-    /// Whether no fault reached a broker and the topic-partition kept its leader during the final read.
+    /// Whether every replica worked and the topic-partition kept its leader during the final read.
     pub(crate) fn is_final_read_calm(&self, history: &Recording<'_>, key: &str) -> bool {
         let Some(read) = &self.final_read else { return false };
         // A read that has not ended has no row for its end.
         let end = history.time(read.end).filter(|_| read.end > read.begin).unwrap_or(i64::MAX);
         history
             .time(read.begin)
-            .is_some_and(|from| self.cluster.leaders.is_steady(key, Period { from, to: end }))
+            .is_some_and(|from| self.cluster.exposures.is_steady(key, Period { from, to: end }))
     }
 }
 

@@ -1,7 +1,7 @@
-//! Faults and cluster observations: the rows that are not from clients.
+//! Reads a history, and above all the rows that are not from clients.
 
 use super::errors::leaves_open;
-use super::foreign::{elects_unclean, foreign_fault, nature};
+use super::foreign::{foreign_fault, nature, unclean_election};
 use super::operation::Op;
 use super::recorder::Recorder;
 use super::recording::{Recording, is_client};
@@ -10,7 +10,7 @@ use crate::brokers::builder::{Builder, Recorded};
 use crate::options::Options;
 use perjury_history::note::{FinalReads, Observation, RunNote, RunPhase};
 use perjury_history::witness::Testimony;
-use perjury_history::{Claim, Claims, History, Kind, MopRef, Note, OpError, Process};
+use perjury_history::{Claim, Claims, History, Kind, MopRef, Note, Process};
 use serde_json::Value;
 
 /// Reads a history: its operations and claims, and what nemesis and cluster say.
@@ -56,11 +56,14 @@ impl FaultTimeline {
                 }
                 None if history.process(i) == Some(Process::Nemesis) => {
                     builder.foreign_fault(foreign_fault(history, i, value));
-                    all.administered_by_nemesis(i, history.op(i), value);
+                    unclean_election(history, i, value)
+                        .into_iter()
+                        .for_each(|one| builder.unclean_election(one));
+                    all.administered_by_nemesis(i, history.op(i));
                 }
-                None if is_client(history, i) => all.altered(i, history.op(i), outcome, value),
+                None if is_client(history, i) => all.altered(history, i, value, builder),
                 None => match Testimony::at(history.history, i) {
-                    Some(Testimony::StoredLog(log)) => builder.stored_log(log),
+                    Some(Testimony::StoredLog(log)) => builder.stored_log(i, log),
                     Some(Testimony::LateEnds { requests, version }) => {
                         all.end_txn_version = all.end_txn_version.max(version);
                         builder.late_ends(requests);
@@ -93,8 +96,7 @@ impl FaultTimeline {
     }
 
     /// Notes what another tool's nemesis did as an administrator.
-    fn administered_by_nemesis(&mut self, row: usize, op: Op, value: Option<&Value>) {
-        self.unclean_elections.extend(elects_unclean(op, value).then_some(row));
+    fn administered_by_nemesis(&mut self, row: usize, op: Op) {
         if matches!(op, Op::DeleteRecords | Op::DeleteGroups | Op::RemoveOffsets | Op::OtherRemoval)
         {
             self.unfollowed.get_or_insert(row);
@@ -118,16 +120,19 @@ impl FaultTimeline {
     /// Notes what a client did that changes the promises: an unclean election, or a removal in an unknown form.
     fn altered(
         &mut self,
+        history: &Recording<'_>,
         row: usize,
-        op: Op,
-        (kind, error): (Kind, Option<&OpError>),
         value: Option<&Value>,
+        builder: &mut Builder,
     ) {
+        let (op, kind, error) = (history.op(row), history.kind(row), history.error(row));
         let may_be_done = kind != Kind::Fail || error.is_some_and(leaves_open);
         if !(kind.is_completion() && may_be_done) {
             return;
         }
-        self.unclean_elections.extend(elects_unclean(op, value).then_some(row));
+        unclean_election(history, row, value)
+            .into_iter()
+            .for_each(|one| builder.unclean_election(one));
         let has_offsets =
             value.is_some_and(|value| value.is_object() && !value["topic"].is_string());
         if op == Op::OtherRemoval || (op == Op::DeleteRecords && !has_offsets) {

@@ -2,6 +2,7 @@
 
 use super::timeline::FaultTimeline;
 use crate::answer::Answer;
+use crate::brokers::exposure::{Exposure, Risk};
 use crate::period::Period;
 use perjury_history::responses::{Defect, InvalidResponse};
 
@@ -24,7 +25,13 @@ impl FaultTimeline {
         match response.defect {
             // Kafka sends the bytes of its segments as they are, and the checksum does not cover the base offset.
             Defect::DamagedBatch | Defect::DisorderedBatches => {
-                self.cluster.faults.has_left_damage_by(response.time)
+                let has_damaged = |one: &Exposure| {
+                    let fault = one.event.row().and_then(|row| self.cluster.faults.begun_in(row));
+                    fault.is_some_and(|own| {
+                        own.nature.leaves_damage && own.start <= Some(response.time)
+                    })
+                };
+                self.cluster.exposures.of(key).all(Risk::Storage).any(has_damaged)
             }
             // A log that was cut gives out its offsets again. The rules about lost records judge whether it may be.
             Defect::OverlappingOffsets => {
@@ -33,7 +40,7 @@ impl FaultTimeline {
                     Period { from: response.contradicts.unwrap_or(i64::MIN), to: response.time };
                 self.deleted.contains_key(topic)
                     || self.recreated.contains(topic)
-                    || !matches!(self.cluster.leaders.failover(key, period), Answer::RuledOut)
+                    || self.cluster.exposures.of(key).failover(period) != Answer::RuledOut
             }
             _ => false,
         }

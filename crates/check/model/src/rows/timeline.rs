@@ -51,8 +51,6 @@ impl Described {
 pub struct FaultTimeline {
     /// What the rows about faults, leaders, replicas and brokers show. It is empty until the history's claims are settled.
     pub cluster: Cluster,
-    /// The rows of the requests for unclean elections.
-    pub(crate) unclean_elections: Vec<usize>,
     /// The first row that may have removed records, topics or offsets, without naming them in a known form.
     pub unfollowed: Option<usize>,
     /// How long the cluster took to form.

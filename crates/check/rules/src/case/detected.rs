@@ -4,7 +4,7 @@ use super::about::{About, Unit};
 use crate::case::about::Damage;
 use crate::context::Context;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::elections::Reach;
+use perjury_model::logs::scope::{Reach, Scope, Since};
 use perjury_model::settings::risks::Rows;
 use perjury_model::values::KeyId;
 
@@ -104,7 +104,7 @@ impl<'a> Case<'a> {
         Case { was_read, ..self }
     }
 
-    /// With the elections that can have led to it, if not all before its end.
+    /// With what an election would have to take to lead to it, if not anything of its log.
     pub(crate) fn reach(self, reach: Reach) -> Self {
         Case { reach, ..self }
     }
@@ -116,6 +116,24 @@ impl<'a> Case<'a> {
             first: own().map(|row| ctx.began(row)).fold(self.since, usize::min),
             last: own().fold(self.until, usize::max),
         }
+    }
+
+    /// What it rests on.
+    pub fn scope(&self, ctx: &Context<'_>, since: Since) -> Scope {
+        let offset = match (self.reach, self.about) {
+            (Reach::Record, _) | (_, About::Place) => self.offset,
+            (_, About::Offset(offset)) => Some(self.offset.map_or(offset, |own| own.min(offset))),
+            (_, About::Record(slot) | About::Torn(slot)) => {
+                self.key.and_then(|id| ctx.index.key(id).first_offset(slot))
+            }
+            (_, About::Either(both)) => both.into_iter().flatten().min(),
+            // A jump rests on the position that it began at.
+            (_, About::Reversed([from, _]) | About::Skipped { records: [from, _], .. }) => {
+                from.1.map(|offset| offset.saturating_add(1))
+            }
+            (_, About::Transaction(_)) => None,
+        };
+        Scope { id: self.key, rows: self.span(ctx), offset, since, reach: self.reach }
     }
 
     /// The lightest cases make the best examples, and then the earliest.

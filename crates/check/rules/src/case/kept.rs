@@ -8,7 +8,7 @@ use super::observe::Observations;
 use crate::case::about::Damage;
 use crate::context::Context;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::elections::Reach;
+use perjury_model::logs::scope::Reach;
 use perjury_model::records::Slot;
 use perjury_model::values::KeyId;
 

@@ -4,8 +4,8 @@ use crate::case::{Case, Cases};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::excuses::excuse::Excuse;
+use perjury_model::logs::scope::Scope;
 use perjury_model::logs::terms::Terms;
-use perjury_model::settings::risks::Rows;
 use perjury_model::values::KeyId;
 use rustc_hash::FxHashMap;
 
@@ -25,7 +25,7 @@ pub(crate) struct Grounds {
 }
 
 impl Grounds {
-    fn of(ctx: &Context<'_>, rule: &Rule, case: &Case<'_>, rows: Rows) -> Self {
+    fn of(ctx: &Context<'_>, rule: &Rule, case: &Case<'_>, scope: Scope) -> Self {
         let (key, own) = (case.key(), || case.rows.iter().copied());
         let spans_clocks = ctx.clock_doubt.is_some()
             && match rule.clock {
@@ -43,13 +43,11 @@ impl Grounds {
         Grounds {
             key,
             excuse: case.excuse,
-            terms: ctx
-                .terms(key, case.rows, rows, rule.faults_since)
-                .uncut(key.is_some_and(|id| ctx.is_uncut(id, case.offset, rows, case.reach))),
+            terms: ctx.terms(case.rows, scope),
             was_read: case.was_read && case.excuse.is_none(),
             spans_clocks,
             is_specified,
-            follows_cut: is_specified && ctx.may_be_cut(key, rows.last),
+            follows_cut: is_specified && ctx.may_be_cut(key, scope.rows.last),
         }
     }
 }
@@ -66,7 +64,7 @@ impl AllGrounds {
     pub(super) fn of(ctx: &Context<'_>, rule: &Rule, cases: &Cases<'_>) -> Self {
         let (mut all, mut by_key) = (AllGrounds::default(), FxHashMap::<_, Vec<usize>>::default());
         for case in cases.iter() {
-            let grounds = Grounds::of(ctx, rule, &case, case.span(ctx));
+            let grounds = Grounds::of(ctx, rule, &case, case.scope(ctx, rule.faults_since));
             let known = by_key.entry(grounds.key).or_default();
             let same = known.iter().copied().find(|at| all.distinct[*at] == grounds);
             all.of_case.push(same.unwrap_or(all.distinct.len()));

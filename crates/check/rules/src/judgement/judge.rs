@@ -9,7 +9,6 @@ use crate::detectors::log::impossible_answer;
 use crate::rule::Rule;
 use perjury_model::excuses::excuse::{Excuse, Ruling};
 use perjury_model::executions::search::{Opinion, Unsearched};
-use perjury_model::logs::terms::Terms;
 use perjury_model::options::Contract;
 use perjury_model::par;
 use perjury_model::settings::promises::Promises;
@@ -35,7 +34,7 @@ fn judge(
     }
     // A setting alone excuses nothing: without an election, neither does a move that takes one.
     let is_uncut = case.terms.is_uncut;
-    let promised = contract(&ctx.promises.under(Terms::default().uncut(is_uncut)));
+    let promised = contract(&ctx.promises.under(case.terms.of_elections()));
     let excuse = case.excuse.filter(|own| !(is_uncut && own.takes_election()));
     if promised.judgement != Violation {
         let need = promised.need.and_then(|need| excuse.map_or(Some(need), |own| own.need));

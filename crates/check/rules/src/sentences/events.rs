@@ -3,23 +3,16 @@
 use super::faults::FaultPhrases;
 use crate::context::Context;
 use perjury_model::Answer;
-use perjury_model::brokers::faults::{Effect, Fault};
+use perjury_model::brokers::faults::Fault;
 use perjury_model::brokers::leaders::{ELECTION_DELAY_NS, Failover};
 use perjury_model::excuses::event::Event;
-use perjury_model::logs::elections::Reach;
-use perjury_model::settings::risks::Rows;
-use perjury_model::values::KeyId;
+use perjury_model::logs::scope::Scope;
 
 const UNSHOWN: &str = "The history does not show whether there was an election.";
 
 impl Context<'_> {
-    /// A sentence that names the event of a case in these rows, unless the case and its ruling say it all.
-    pub fn excused_by(
-        &self,
-        event: Event,
-        id: Option<KeyId>,
-        (rows, reach): (Rows, Reach),
-    ) -> Option<String> {
+    /// A sentence that names the event of a case, unless the case and its ruling say it all.
+    pub fn excused_by(&self, event: Event, scope: Scope) -> Option<String> {
         let (around, history) = (self.around, self.history);
         let of_fault =
             |fault: &Fault| format!("{} (event {})", fault.phrase(), history.index(fault.row));
@@ -46,15 +39,8 @@ impl Context<'_> {
                     around.cluster.faults.last_during(from, to, |fault| fault.witnessed)
                 })?)
             }
-            Event::LostStorage => {
-                let takes_data = |fault: &Fault| fault.nature.effect == Effect::TakesData;
-                of_fault(around.cluster.faults.last_during(
-                    i64::MIN,
-                    time(rows.last)?,
-                    takes_data,
-                )?)
-            }
-            Event::Election => match self.election_for(id?, rows, reach) {
+            Event::LostStorage => of_failover(self.data_loss_for(scope)?)?,
+            Event::Election => match self.election_for(scope.id.and(Some(scope))?) {
                 Answer::NotRecorded => return Some(UNSHOWN.into()),
                 Answer::RuledOut => return None,
                 Answer::Shown(failover) => of_failover(failover)?,

@@ -9,7 +9,7 @@
 use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_model::rows::Dump;
 use perjury_model::values::printed::Batch;

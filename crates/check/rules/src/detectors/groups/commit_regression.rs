@@ -19,7 +19,7 @@ use perjury_model::consumers::expiry::{expired, may_commit_a_seek, unknown_membe
 use perjury_model::consumers::low_offsets::low_answer;
 use perjury_model::consumers::observed::Committed;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_model::rows::Op;
 use perjury_model::values::SubVia;

@@ -20,7 +20,7 @@ use perjury_model::consumers::deliveries::{Given, missing};
 use perjury_model::consumers::observed::Accepted;
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::{Premise, Slot};
 use perjury_model::rows::Op;
 use perjury_model::values::KeyId;

@@ -27,7 +27,7 @@ use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::consumers::expiry::{deletion, expired, unknown_members};
 use perjury_model::consumers::observed::Committed;
 use perjury_model::consumers::rows_in;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::{Scope, Since};
 use perjury_model::records::Premise;
 use perjury_model::rows::{Op, asked_offsets};
 use perjury_model::settings::risks::Rows;
@@ -120,7 +120,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             |(from, _)| commits.is_none_or(|c| !c.has_since(from, offset..=offset, seen.row));
         if let Some((_, deletion)) = deletion.filter(|rows| is_gone(*rows)) {
             let rows = Rows { first: ctx.began(deletion), last: seen.row };
-            let terms = ctx.terms(None, &[], rows, Since::Operations);
+            let terms = ctx.terms(&[], Scope::whole(None, rows));
             let unknown = || unknown_members(ctx, &seen.at.0, (deletion, next_given(ctx, seen)));
             let excuse = ctx.promises.under(terms).lost_storage().or_else(unknown);
             tally.add(

@@ -13,7 +13,7 @@ use crate::detectors::shared;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::consumers::low_offsets::low_start;
 use perjury_model::consumers::members::Start;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_report::catalogue::groups;
 

@@ -17,7 +17,7 @@ use perjury_model::consumers::observed::Accepted;
 use perjury_model::consumers::ownership::{Assignment, Claim};
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_model::rows::{Recorder, moves};
 use perjury_report::catalogue::groups;

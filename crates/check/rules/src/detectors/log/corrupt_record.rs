@@ -10,7 +10,7 @@
 use crate::case::{Case, Cases, Damage, Description, Particulars, SENT_TO, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::{Premise, Slot};
 use perjury_model::rows::{Field, RecordKey};
 use perjury_model::values::{KeyId, RecordsRef};

@@ -16,8 +16,8 @@ use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::cold::Gather;
+use perjury_model::logs::scope::Since;
 use perjury_model::logs::short_logs::former_leader;
-use perjury_model::logs::terms::Since;
 use perjury_model::logs::undone_deletions::{deleted_read, undone};
 use perjury_model::records::{Premise, Slot};
 use perjury_model::rows::{Deletion, Op, seeks, unsettles};
@@ -31,7 +31,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
-    faults_since: Since::FirstUse,
+    faults_since: Since::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
@@ -75,11 +75,8 @@ fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             continue;
         };
         if beginning < below {
-            let deposed = || {
-                let is_settled = ctx.kept_its_leader(&ends.key, deletion, ends.row);
-                (!is_settled).then(|| ctx.deposed(&ends.key, deletion, ends.row)).flatten()
-            };
-            let excuse = undone(ctx, deletion, ends.row).or_else(|| former_leader(deposed()?));
+            let behind = || former_leader(ctx.behind(&ends.key, deletion, ends.request())?);
+            let excuse = undone(ctx, &ends.key, deletion, ends.row).or_else(behind);
             tally.add(
                 Case::new(ends.row, ctx.key_named(&ends.key), &[deletion, ends.row]).excuse(excuse),
                 (ends, beginning, below, deletion),

@@ -14,7 +14,7 @@ use crate::detectors::files::duplicate_sequence;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::{Excuse, Lookalike};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::producers::excuses;
 use perjury_model::records::{KeyIndex, OF_COPIES, Slot};
 use perjury_model::rows::{Op, Recorder, is_renamed};

@@ -18,11 +18,12 @@ use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::cold::Order;
+use perjury_model::logs::scope::{Scope, Since};
 use perjury_model::logs::short_logs::former_leader;
-use perjury_model::logs::terms::Since;
 use perjury_model::records::{KeyIndex, Premise, Sign, Slot};
 use perjury_model::rows::{Field, LAST_STABLE};
-use perjury_model::values::{IsolationLevel, KeyId, Process};
+use perjury_model::settings::risks::Rows;
+use perjury_model::values::{Acks, IsolationLevel, KeyId, Process};
 use perjury_report::catalogue::log;
 use rustc_hash::FxHashMap;
 use std::cell::OnceCell;
@@ -170,11 +171,19 @@ fn above_stable(reads: &Reads<'_>, tally: &mut Tally<Details>) {
         if key.offset_at(place) >= stable {
             let own = ends.process.is_some()
                 && ctx.history.process(read) == ends.process.map(Process::Client);
-            let deposed = (!own).then(|| ctx.perhaps_deposed(&ends.key, read, ends.row)).flatten();
+            let request = ends.request_of(LAST_STABLE);
+            let deposed = (!own).then(|| ctx.perhaps_deposed(&ends.key, read, request)).flatten();
+            // A log that was cut may lack the record, or the marker of a transaction before it.
+            let cut = || {
+                let rows = Rows { first: key.first_sent_at(slot).unwrap_or(0), last: ends.row };
+                ctx.promises
+                    .under(ctx.terms(&[], Scope::whole(Some(id), rows)))
+                    .loss(Some(Acks::All))
+            };
             tally.add(
                 Case::new(ends.row, id, &[read, ends.row])
                     .about(About::Record(slot))
-                    .excuse(deposed.and_then(former_leader)),
+                    .excuse(deposed.and_then(former_leader).or_else(cut)),
                 (id, slot, read, Before::Stable(ends.row, stable)),
             );
         }

@@ -18,8 +18,7 @@
 use crate::case::{Case, Cases, Damage, Description, Observations, Particulars, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::elections::Reach;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::{Reach, Since};
 use perjury_model::options::Contract;
 use perjury_model::records::{KeyIndex, Premise, Slot};
 use perjury_model::rows::{self, Op};

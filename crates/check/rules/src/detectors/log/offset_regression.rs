@@ -16,8 +16,8 @@ use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::brokers::leaders::Failover;
 use perjury_model::cold::Order;
 use perjury_model::excuses::event::Event;
+use perjury_model::logs::scope::Since;
 use perjury_model::logs::short_logs::{behind_a_transaction, former_leader};
-use perjury_model::logs::terms::Since;
 use perjury_model::records::{Premise, Slot};
 use perjury_model::rows::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
 use perjury_model::values::{IsolationLevel, KeyId};
@@ -270,7 +270,7 @@ fn backwards<'a>(
                 }));
                 // An election does not excuse an answer that is also below one from long after that election.
                 let since = latest.filter(lower).unwrap_or(earlier).row;
-                own.or_else(|| ctx.perhaps_deposed(&later.key, since, later.row))
+                own.or_else(|| ctx.perhaps_deposed(&later.key, since, later.request_of(figure)))
             };
             let excuse = if may_be_stable {
                 behind_a_transaction()

@@ -14,7 +14,7 @@ use crate::case::{About, Case, Cases, Damage, Description, Particulars, Tally};
 use crate::context::Context;
 use crate::detectors::shared;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::{KeyIndex, Premise, Slot};
 use perjury_model::values::{Claim, KeyId, Kind};
 use perjury_report::catalogue::log;

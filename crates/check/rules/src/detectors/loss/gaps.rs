@@ -4,7 +4,7 @@
 use crate::case::{About, Case, Cases, Description, Tally};
 use crate::context::Context;
 use perjury_model::fates::passed_over::{Class, Passed};
-use perjury_model::logs::elections::Reach;
+use perjury_model::logs::scope::Reach;
 
 /// The cases of this class, each with its sentence.
 pub(crate) fn found<'c>(

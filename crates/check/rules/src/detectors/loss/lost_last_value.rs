@@ -10,8 +10,7 @@ use crate::case::{About, Case, Cases, Damage, Description, Particulars, Tally, U
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::last_values::LostLastValue;
-use perjury_model::logs::elections::Reach;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::{Reach, Since};
 use perjury_model::records::{OF_LOSS, Slot};
 use perjury_model::values::KeyId;
 use perjury_report::catalogue::durability;

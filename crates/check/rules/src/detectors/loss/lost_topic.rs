@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::ledger::Damaged;
 use perjury_model::fates::reads::Proof;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_report::catalogue::durability;
 use perjury_report::words::capital;
 

@@ -11,7 +11,7 @@ use crate::case::{Cases, Damage};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::passed_over::{Class, Passed};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_report::catalogue::durability;
 use perjury_report::words::capital;

@@ -12,7 +12,7 @@ use crate::case::{Case, Cases, Damage, Description, Particulars, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::ledger::KeyFates;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::options::Contract;
 use perjury_model::records::{Premise, Slot};
 use perjury_model::values::{KeyId, Kind};

@@ -10,7 +10,7 @@ use super::{aborted_skips, jumps};
 use crate::case::{Cases, Damage};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_model::values::Claim;
 use perjury_report::catalogue::order;

@@ -8,7 +8,7 @@ use super::jumps;
 use crate::case::{Cases, Damage};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_report::catalogue::order;
 

@@ -11,7 +11,7 @@ use super::{jumps, seeks};
 use crate::case::{Cases, Damage};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_model::values::Claim;
 use perjury_report::catalogue::order;

@@ -19,7 +19,7 @@ use crate::rule::{Clock, Confirmation, Definite, Rule};
 use perjury_model::consumers::walk::Jump;
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::{Excuse, Lookalike};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::options::Contract;
 use perjury_model::producers::excuses::overtaken;
 use perjury_model::records::{Premise, Slot};

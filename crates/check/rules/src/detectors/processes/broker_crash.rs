@@ -2,7 +2,7 @@
 //! The process of a broker ended without a fault, or did not survive its restart.
 //!
 //! # How it is found
-//! From the exits of the processes that Perjury started (see `perjury_model::brokers`). In a watch, restarts are the operator's own.
+//! From the exits of the processes that Perjury started (see `brokers::processes`). In a watch, restarts are the operator's own.
 
 use crate::case::{Case, Cases, Damage, Description, Particulars, Tally};
 use crate::context::Context;
@@ -10,7 +10,7 @@ use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::brokers::processes::Crash;
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_report::catalogue::brokers;
 use perjury_report::words;
 

@@ -7,7 +7,7 @@
 use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::values::responses::{Defect, InvalidResponse};
 use perjury_report::catalogue::brokers;
 use perjury_report::words;

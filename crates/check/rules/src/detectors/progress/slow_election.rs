@@ -8,7 +8,7 @@ use super::durations::ns;
 use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::recovery::elections::election_ms;
 use perjury_report::catalogue::availability;
 use perjury_report::words::duration;

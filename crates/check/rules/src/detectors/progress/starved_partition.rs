@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::Premise;
 use perjury_model::recovery::stalls::listed_from;
 use perjury_model::rows::{Op, Recorder, keys, moves, seeks, sought, sought_names, topic};

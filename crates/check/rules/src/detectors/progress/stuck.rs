@@ -9,7 +9,7 @@ use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use crate::sentences::stalls::{control_in_words, requests_in_words, stall_sentence};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::recovery::stalls::{Stalled, refusal, stalls};
 use perjury_model::values::recovery::Task;
 use perjury_report::catalogue::recovery::{

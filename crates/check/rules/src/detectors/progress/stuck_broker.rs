@@ -12,7 +12,7 @@ use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::brokers::processes::Stuck;
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_report::catalogue::brokers;
 use perjury_report::words;
 

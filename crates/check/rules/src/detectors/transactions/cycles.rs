@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::names;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_linear::Budget;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::options::Contract;
 use perjury_model::records::{Doubts, Premise};
 use perjury_report::catalogue::{self, Clause, Entry};

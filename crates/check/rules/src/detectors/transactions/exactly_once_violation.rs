@@ -24,7 +24,7 @@ use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::consumers::expiry::{expired, is_moved};
 use perjury_model::executions::traces::outcome;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::{Premise, Sign, Slot};
 use perjury_model::rows::{Offsets, asked_offsets};
 use perjury_model::values::{IsolationLevel, KeyId, Kind, Scalar};

@@ -15,7 +15,7 @@ use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::{Excuse, Lookalike};
 use perjury_model::excuses::writes::{Writer, failed_read};
 use perjury_model::executions::traces::outcome;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::records::{Premise, Sign, Slot};
 use perjury_model::values::{Claim, KeyId, Kind, MopRef};
 use perjury_report::catalogue::transactions;

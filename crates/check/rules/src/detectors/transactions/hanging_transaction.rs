@@ -18,11 +18,12 @@
 use crate::case::{Case, Cases, Damage, Description, Particulars, Tally, Unit, digest};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
+use perjury_model::Period;
 use perjury_model::cold::Order;
 use perjury_model::consumers::observed::Committed;
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::{Excuse, Need};
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::{Scope, Since};
 use perjury_model::rows::{Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
 use perjury_model::settings::risks::Rows;
 use perjury_model::values::Claim;
@@ -136,16 +137,19 @@ fn in_dumps<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
 
 /// A coordinator ends only the transactions in its log, and a fault before this row may have taken the end of that log.
 fn forgotten_by_coordinator(ctx: &Context<'_>, row: usize) -> Option<Excuse> {
-    let terms = ctx.terms(None, &[], Rows { first: 0, last: row }, Since::Operations);
+    let terms = ctx.terms(&[], Scope::whole(None, Rows { first: 0, last: row }));
     ctx.promises.under(terms).lost_storage()
 }
 
-/// The failover that may have kept a transaction open between two rows. Perjury's own runs wait for the cluster to recover instead.
-fn hindrance(ctx: &Context<'_>, key: &str, from: usize, to: usize) -> Option<Excuse> {
+/// The failover that may have kept a transaction open for longer than `limit` after it was seen in this row. Perjury's own runs wait for
+/// the cluster to recover instead.
+fn hindrance(ctx: &Context<'_>, key: &str, seen: usize, limit: i64) -> Option<Excuse> {
     if ctx.history.recorder == Recorder::Perjury {
         return None;
     }
-    let failover = ctx.around.any_failover(ctx.history, key, from, to)?;
+    let from = ctx.history.time(seen)?;
+    let failover =
+        ctx.cluster.any_failover(key, Period { from, to: from.saturating_add(limit) })?;
     Some(Excuse::unspecified(FAULT, Event::Failover(failover)))
 }
 
@@ -166,7 +170,8 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 let (Some(from), Some(to)) = times else { continue };
                 let stood = to.saturating_sub(from);
                 if stood > limit && !is_reported {
-                    let hindrance = hindrance(ctx, &ends.key, first.row, ends.invoked);
+                    let hindrance =
+                        hindrance(ctx, &ends.key, first.row, declared.map_or(stood, self::limit));
                     since.insert(
                         &ends.key,
                         if hindrance.is_some() { (ends, false) } else { (first, true) },
@@ -218,7 +223,9 @@ fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         if stood <= limit(declared.unwrap_or(TIMEOUT_MS)) {
             continue;
         }
-        let excuse = if let Some(hindrance) = hindrance(ctx, &at.1, first.row, last.invoked) {
+        let excuse = if let Some(hindrance) =
+            hindrance(ctx, &at.1, first.row, declared.map_or(stood, limit))
+        {
             Some(hindrance)
         } else if declared.is_none() && stood <= limit(TIMEOUT_MAX_MS) {
             Some(Excuse::unless(Need::TransactionTimeout, UNSAID))

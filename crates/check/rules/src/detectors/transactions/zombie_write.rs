@@ -11,7 +11,7 @@ use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::cold::Gather;
-use perjury_model::logs::terms::Since;
+use perjury_model::logs::scope::Since;
 use perjury_model::points::{Points, figure};
 use perjury_model::producers::excuses::expired;
 use perjury_model::producers::inits::Init;

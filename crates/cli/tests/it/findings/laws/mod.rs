@@ -4,6 +4,7 @@ mod bugs;
 mod irrelevant;
 mod plants;
 mod share;
+mod unrelated;
 mod violations;
 
 use super::{RECORDINGS, Recording};
