@@ -52,7 +52,9 @@ pub(crate) fn cycles(files: &[PathBuf], read: impl Fn(&Path) -> String) -> Vec<S
         let modules =
             BTreeMap::from_iter(own_files.filter_map(|file| Some((module(&sources, file)?, file))));
         let mut edges = Vec::new();
-        for (own, file) in &modules {
+        // Tests may import everything.
+        for (own, file) in modules.iter().filter(|(own, _)| !own.iter().any(|name| name == "tests"))
+        {
             let children = modules.keys().filter(|other| other[..other.len() - 1] == own[..]);
             for mut path in imports(own, children, &read(file)) {
                 while !path.is_empty() && !modules.keys().any(|known| known.starts_with(&path)) {
