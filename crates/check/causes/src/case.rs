@@ -129,7 +129,7 @@ impl<'e> CaseToExplain<'e> {
 
     /// The promise and the breach, if those are two operations and it has no other.
     pub(crate) fn pair(&self) -> Option<[usize; 2]> {
-        Some([self.promise?, self.breach?]).filter(|_| self.rows.len() == 2)
+        (self.rows.len() == 2).then_some([self.promise?, self.breach?])
     }
 
     /// The versions of its topic-partition's log.

@@ -32,11 +32,7 @@ pub(crate) fn model_of(history: &History, options: &Options) -> Model {
 }
 
 /// The function of a client that a model does not know; that of a micro-operation where it is the transactions' own.
-fn unknown_function<'h>(
-    model: Model,
-    history: &'h History,
-    (row, op): (usize, Op),
-) -> Option<&'h str> {
+fn unknown_function(model: Model, history: &History, (row, op): (usize, Op)) -> Option<&str> {
     let name = function(history, row);
     let known = match model {
         Model::Transactions(workload @ (Workload::ListAppend | Workload::RwRegister)) => {

@@ -178,7 +178,7 @@ fn broken_in_remote_storage(
     report: &Report,
     promise: Promise,
 ) -> Option<PromiseResult> {
-    let remote = Some(&ctx.around.remote).filter(|_| promise == Promise::TieredStorage)?;
+    let remote = (promise == Promise::TieredStorage).then_some(&ctx.around.remote)?;
     let is_remote = |Place { key, offsets, .. }: &Place| {
         remote.offsets.get(key).is_some_and(|remote| {
             offsets.ranges.iter().any(|[first, last]| *first < remote.end && remote.start <= *last)

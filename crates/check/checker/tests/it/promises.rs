@@ -20,14 +20,15 @@ fn rows(operations: &[(u32, &str, &str, Value)]) -> Vec<Value> {
 /// A history with a row every 10 ms, and with acks=all and idempotence unless `settings` differ.
 fn history_of(settings: &Value, rows: Vec<Value>) -> History {
     let mut config = json!({"acks": "all", "idempotence": true, "sub_via": ["assign"]});
-    config.as_object_mut().unwrap().extend(settings.as_object().unwrap().clone());
+    let own = settings.as_object().expect("settings are an object").clone();
+    config.as_object_mut().expect("an object").extend(own);
     let mut text =
         json!({"perjury": "history", "format": "1.0", "config": config}).to_string() + "\n";
     for (index, mut row) in rows.into_iter().enumerate() {
         (row["index"], row["time"]) = (json!(index), json!(index * 10_000_000));
         text += &format!("{row}\n");
     }
-    perjury_history::formats::read_any(text.as_bytes(), "history.jsonl", None).unwrap()
+    perjury_history::formats::read_any(text.as_bytes(), "history.jsonl", None).expect("a history")
 }
 
 fn history(settings: &Value, operations: &[(u32, &str, &str, Value)]) -> History {

@@ -16,6 +16,9 @@ use perjury_spec::trace::{Change, Consumer, Destination, Outcome, Record, Reques
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
+/// What rebalances changed in each topic-partition, and the records that were read from it.
+type Changes = BTreeMap<KeyId, (Vec<Change>, Vec<Record>)>;
+
 /// What is known of one process so far.
 struct Client<'c> {
     /// Its place among all.
@@ -293,9 +296,8 @@ impl Turn<'_, '_> {
 
     /// What the rebalances of the operation change in each topic-partition that they list or that it reads, and whether they may be
     /// about others too.
-    fn changes(&self) -> (BTreeMap<KeyId, (Vec<Change>, Vec<Record>)>, bool) {
-        let (ctx, mut all) =
-            (self.traces.ctx, BTreeMap::<KeyId, (Vec<Change>, Vec<Record>)>::new());
+    fn changes(&self) -> (Changes, bool) {
+        let (ctx, mut all) = (self.traces.ctx, Changes::new());
         let moves = moves(ctx.history, self.row);
         if moves.is_empty() {
             return (all, false);

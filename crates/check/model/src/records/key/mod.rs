@@ -243,6 +243,7 @@ impl KeyIndex {
     }
 
     /// How many places there are: the length of the version order.
+    #[expect(clippy::len_without_is_empty, reason = "a table without places can still have sends")]
     pub fn len(&self) -> usize {
         self.picked.len()
     }

@@ -198,7 +198,7 @@ fn short_reads_are_drawn_for_a_user_who_names_them() {
 #[test]
 fn no_replay_with_java_is_suggested_for_a_run_that_needs_librdkafka() {
     let mut rows = recording("unexplained/unreadable-remote-segment");
-    let at_fault = |rows: &[_]| breaches_in(rows, Workload::Queue).remove(0).0.at_fault.unwrap();
+    let at_fault = |rows: &[_]| breaches_in(rows).remove(0).at_fault.unwrap();
     assert!(at_fault(&rows).contains("--client java"));
     rows[0]["plan"]["client"]["varied_records"] = true.into();
     assert!(at_fault(&rows).ends_with("no other library supports the options of this run"));
@@ -207,9 +207,9 @@ fn no_replay_with_java_is_suggested_for_a_run_that_needs_librdkafka() {
 /// Both were recorded on Kafka 3.6.0: KAFKA-15511 and KAFKA-15931.
 #[test]
 fn findings_without_a_cause_are_told_apart_by_what_their_brokers_kept_logging() {
-    let of = |name, workload| breaches_in(&recording(name), workload).remove(0).0;
-    let torn = of("unexplained/unreadable-remote-segment", Workload::Queue);
-    let closed = of("unexplained/closed-transaction-index", Workload::Txn);
+    let of = |name| breaches_in(&recording(name)).remove(0);
+    let torn = of("unexplained/unreadable-remote-segment");
+    let closed = of("unexplained/closed-transaction-index");
     assert_eq!(torn.anomaly, closed.anomaly);
     let (audit, _) = played("", 1, &survey(), |_, outcome| {
         outcome.findings = vec![torn.clone(), closed.clone(), torn.clone()];
