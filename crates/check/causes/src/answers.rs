@@ -104,7 +104,7 @@ pub(crate) fn by_time(ctx: &Context<'_>, case: &CaseToExplain<'_>) -> Option<Pro
     let asked = asked?;
     let why = format!(
         "Broker {node} was asked for the first record of {name} at or after timestamp {asked} and returned {answer}: its lookup by time skipped offset \
-         {offset}."
+                       {offset}."
     );
     let done =
         format!("asked for the first record at or after timestamp {asked}, and was told {answer}");

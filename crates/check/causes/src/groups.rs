@@ -220,7 +220,7 @@ fn moved(
         (true, false) if is_not_end => {
             let why = format!(
                 "Groups resume one record too late: offset {offset} of {key} was committed as the next one to read, but treated as the \
-                 last one processed."
+                         last one processed."
             );
             (causes::COMMIT_TAKEN_FOR_LAST, why)
         }

@@ -37,7 +37,7 @@ use crate::detectors::transactions::{
 };
 use crate::rule::Rule;
 
-/// Every rule but those of cycles, which [one search](cycles::search) finds together, and [`impossible_answer`], which comes last.
+/// Every rule but those of cycles, which one search finds together, and `impossible-answer`, which comes last.
 pub static RULES: &[Rule] = &[
     lost_write::RULE,
     lost_tail::RULE,

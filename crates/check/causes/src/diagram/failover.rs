@@ -21,19 +21,24 @@ pub(super) fn draw<'c, 'h>(
     let mut sketch = Sketch::new(ctx);
     periods(&mut sketch, finding);
     sketch.brokers(&finding.chain, None);
-    let mut answers = 0;
-    for link in finding.chain.iter().filter(|link| !is_of_broker(link)) {
+    let of_clients = || finding.chain.iter().filter(|link| !is_of_broker(link));
+    let answers = of_clients().filter_map(row_of).count();
+    let passed = (answers <= 1 && !case.chain.is_empty()).then(|| passing(ctx, case)).flatten();
+    // No read passes a record that is missing from the end of its log, so the damage is the last thing that a broker did.
+    if answers == 1 && passed.is_none() {
+        sketch.newest().map(|event| event.damage());
+    }
+    for link in of_clients() {
         let Some(row) = row_of(link) else { continue };
         let is_read = link.label.starts_with(RECEIVE);
         let client = if is_read { sketch.client("consumer", row) } else { sketch.actor(row) };
         let broker = link.node.map(|node| sketch.broker(node));
         sketch.add(sketch.of(link), client, &link.label).from = broker;
-        answers += 1;
     }
     // The first answer is the promise, and the last one breaks it.
     if answers > 1 {
         sketch.newest().map(|event| event.damage());
-    } else if let Some((row, label)) = passing(ctx, case).filter(|_| !case.chain.is_empty()) {
+    } else if let Some((row, label)) = passed {
         let consumer = sketch.client("consumer", row);
         sketch.add(sketch.at(row), consumer, label).damage();
     }

@@ -113,7 +113,7 @@ impl Logs<'_> {
         let (span, whole) = (self.span(scope.rows), self.whole_span(scope));
         let has_markers = scope.id.is_some_and(|id| self.index.key(id).producers.has_transactions);
         let is_of_clients = scope.reach != Reach::Record;
-        let is_transactional = has_markers || (is_of_clients && self.promises.has_transactions);
+        let is_transactional = has_markers || (is_of_clients && self.feeds_transactions(scope.id));
         let earliest = if risk == Risk::UncleanElection || scope.since == Since::FirstUse {
             whole
         } else {
@@ -139,6 +139,13 @@ impl Logs<'_> {
                 (is_transactional || scope.id.is_none()).then(|| self.promises.risks.every_log());
             every_log?.find(risk, earliest, is_it)
         })
+    }
+
+    /// Whether the positions in a topic-partition, or in any, may depend on how a transaction ended.
+    fn feeds_transactions(&self, id: Option<KeyId>) -> bool {
+        self.promises.has_transactions
+            && (id.is_none_or(|id| self.index.key(id).producers.is_read_in_transactions)
+                || !self.observed().transactional.is_empty())
     }
 
     /// Whether an event before the rows of a case can have led to it.

@@ -13,7 +13,7 @@
 //!   which the value was picked, and nothing for a value that was never picked (or never placed).
 //! - **Writers and readers.** [`KeyIndex::writer`]: the row of the last completion that sent the value.
 //!   [`KeyIndex::first_read`]: the row of the first *ok* operation that polled it.
-//! - **Signs.** Which [`Sign`]s of trouble any of its values has. A rule visits only the keys that have its sign, so the tables of
+//! - **Signs.** Which signs of trouble any of its values has. A rule visits only the keys that have its sign, so the tables of
 //!   all others can stay on disk.
 //!
 //! # What counts (Jepsen `tests.kafka`)

@@ -13,8 +13,11 @@ pub(crate) fn mark_producers(
     promises: &Promises,
     tables: &mut [KeyIndex],
 ) {
-    let any =
-        Producers { has_transactions: promises.has_transactions, may_copy: promises.may_copy() };
+    let any = Producers {
+        has_transactions: promises.has_transactions,
+        is_read_in_transactions: promises.has_transactions,
+        may_copy: promises.may_copy(),
+    };
     tables.iter_mut().for_each(|table| table.producers = any);
     let shows_all =
         history.claims.has(Claim::AllProducers) && history.first() == 0 && !promises.aborts_apart;
@@ -29,6 +32,9 @@ pub(crate) fn mark_producers(
             || history.settings(row).transactional_id.is_some()
             || transactional.contains(&history.process(row));
         let may_copy = any.may_copy && !promises.writes_once(history, row);
+        for group in history.polled(row).filter(|_| any.has_transactions && is_transaction) {
+            all[group.key.index()].is_read_in_transactions = true;
+        }
         // A completion need not repeat the invocation's value.
         for mop in [row].into_iter().chain(history.pair(row)).flat_map(|row| history.mops(row)) {
             if let MopRef::Send { key, .. } = mop {

@@ -7,6 +7,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 pub struct Producers {
     /// Markers, and records of open or aborted transactions.
     pub has_transactions: bool,
+    /// Whether a transaction may poll from it.
+    pub(crate) is_read_in_transactions: bool,
     /// Further records of one send.
     pub(crate) may_copy: bool,
 }

@@ -1,4 +1,4 @@
-//! The judge. [`judge`] decides every case of every rule, and nothing changes its decision afterwards.
+//! The judge decides every case of every rule, and nothing changes its decision afterwards.
 
 use super::contract::Judge;
 use super::grounds::{AllGrounds, Grounds};

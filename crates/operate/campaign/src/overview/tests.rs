@@ -205,7 +205,8 @@ fn a_bug_is_not_found_again_only_by_a_run_that_kept_its_promise_under_its_faults
     let after = |verdict: &str, record: RunRecord| {
         let mut known = facts(&[("a/0", &["lost"], 1)]);
         known.insert("b/0".into(), RunFacts::from(&record));
-        let new = campaign("b", &[("x", 1, Done, verdict)]);
+        let new =
+            Campaign { state: CampaignState::Done, ..campaign("b", &[("x", 1, Done, verdict)]) };
         let mut overview = Overview::of(&new, Some(&old), &known, at(0));
         let change = overview.settings.remove(0).change.unwrap();
         ((change.gone.len(), change.not_tested.len()), overview.conclusion)

@@ -184,10 +184,10 @@ fn a_coordinator_that_leads_again_is_not_said_to_ignore_fencing() {
 #[test]
 fn a_former_leader_excuses_only_the_deletions_that_can_have_had_one() {
     let Recorded { report, .. } = &lookalike("beginning-kept");
-    // Faults were near all six answers. Before three of them, none had hit the partition's leader: the last kill hit a follower.
+    // Faults were near all six answers. Before four of them, none had hit the partition's leader, or all of its replicas.
     let report_json = serde_json::to_value(report).unwrap();
     let cases = &report_json["anomalies"]["deleted-record-read"];
-    assert_eq!((&cases["violations"], &cases["count"]), (&3.into(), &6.into()));
+    assert_eq!((&cases["violations"], &cases["count"]), (&4.into(), &6.into()));
     assert_eq!(signatures(report), ["beginning-kept"]);
 }
 

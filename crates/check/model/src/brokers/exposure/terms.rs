@@ -165,6 +165,9 @@ impl<'o> Terms<'o> {
             let is_direct = *is_watched && (is_next || !self.has_epochs);
             let election = Election { time: Some(new.time), row: new.row, leader: Some(new.node) };
             let mut own = self.handover(&election, is_direct.then_some(old));
+            // An election does not precede the one before it, even if a fault had hit the old leader before it led.
+            let previous = self.handovers.last().map_or(i64::MIN, |last| last.period.from);
+            own.period.from = own.period.from.max(previous);
             own.epoch = new.epoch.filter(|_| *is_watched && old.epoch < new.epoch);
             own.is_clean = is_direct && is_next && self.was_in_sync(new, own.period.from);
             let has_lost_data = first_loss.is_some_and(|began| began <= new.time);

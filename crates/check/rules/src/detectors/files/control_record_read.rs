@@ -33,8 +33,12 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (*row, read),
         );
     }
-    tally.told(move |(row, HiddenRead {key, offset, ..})| Description::of_partition(key, Some(*offset)).breach(row), move |(_, HiddenRead {key, file, offset, ..}), _| {
-        format!(
-            "The reader of {file} received a record at offset {offset} of {key}, where the dump has a transaction marker."
-        )})
+    tally.told(
+        move |(row, HiddenRead { key, offset, .. })| {
+            Description::of_partition(key, Some(*offset)).breach(row)
+        },
+        move |(_, HiddenRead { key, file, offset, .. }), _| {
+            format!("The reader of {file} received a record at offset {offset} of {key}, where the dump has a transaction marker.")
+        },
+    )
 }

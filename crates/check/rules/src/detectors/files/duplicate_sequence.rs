@@ -97,14 +97,20 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             pair,
         );
     }
-    tally.told(move |[(first, _), (second, batch)]| Description::of_partition(&batch.key, Some(batch.first)).between(*first, *second), move |[(_, before), (_, batch)], _| {
-        let (id, epoch) = batch.producer.unwrap_or_default();
-        format!(
-            "In {}, the batches at offsets {} and {} of {} both have sequence number {} of producer id {id} in its epoch {epoch}.",
-            batch.file,
-            before.first,
-            batch.first,
-            batch.key,
-            batch.sequence.max(before.sequence).unwrap_or_default()
-        )})
+    tally.told(
+        move |[(first, _), (second, batch)]| {
+            Description::of_partition(&batch.key, Some(batch.first)).between(*first, *second)
+        },
+        move |[(_, before), (_, batch)], _| {
+            let (id, epoch) = batch.producer.unwrap_or_default();
+            format!(
+                "In {}, the batches at offsets {} and {} of {} both have sequence number {} of producer id {id} in its epoch {epoch}.",
+                batch.file,
+                before.first,
+                batch.first,
+                batch.key,
+                batch.sequence.max(before.sequence).unwrap_or_default()
+            )
+        },
+    )
 }

@@ -35,9 +35,15 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |[(first, _), (second, next)]| Description::of_partition(&next.key, Some(next.first)).between(*first, *second), move |[(_, before), (_, next)], _| {
-        format!(
-            "In {}, the batch that ends at offset {} of {} is followed by one that begins at offset {}.",
-            next.file, before.last, next.key, next.first
-        )})
+    tally.told(
+        move |[(first, _), (second, next)]| {
+            Description::of_partition(&next.key, Some(next.first)).between(*first, *second)
+        },
+        move |[(_, before), (_, next)], _| {
+            format!(
+                "In {}, the batch that ends at offset {} of {} is followed by one that begins at offset {}.",
+                next.file, before.last, next.key, next.first
+            )
+        },
+    )
 }

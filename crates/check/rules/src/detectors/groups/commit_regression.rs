@@ -109,17 +109,25 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(seen, _, proof)| Description::of_partition(&seen.at.1, seen.offset).between(proof, seen.row).fault_at(ctx, seen.row), move |(seen, low, proof), around| {
-        let Committed { at: (group, key), row, offset, .. } = seen;
-                let returned =
-            offset.map_or_else(|| "no offset at all".into(), |at| format!("offset {at}"));
-        let is_answer = ctx.history.op(proof) == Op::Committed;
-        let before =
-            if is_answer { "An offset fetch had returned" } else { "A client had committed" };
-        format!(
-            "{before} offset {low} of {key}{} ({}). Afterwards, {} returned {returned}{around}.",
-            shared::of_group(group),
-            ctx.op(proof),
-            ctx.op(*row),
-        )})
+    tally.told(
+        move |(seen, _, proof)| {
+            Description::of_partition(&seen.at.1, seen.offset)
+                .between(proof, seen.row)
+                .fault_at(ctx, seen.row)
+        },
+        move |(seen, low, proof), around| {
+            let Committed { at: (group, key), row, offset, .. } = seen;
+            let returned =
+                offset.map_or_else(|| "no offset at all".into(), |at| format!("offset {at}"));
+            let is_answer = ctx.history.op(proof) == Op::Committed;
+            let before =
+                if is_answer { "An offset fetch had returned" } else { "A client had committed" };
+            format!(
+                "{before} offset {low} of {key}{} ({}). Afterwards, {} returned {returned}{around}.",
+                shared::of_group(group),
+                ctx.op(proof),
+                ctx.op(*row),
+            )
+        },
+    )
 }

@@ -42,16 +42,24 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(case, (first, second, second.generation.unwrap_or_default()));
         }
     }
-    let found = tally.told(move |(one, other, _)| Description::of_partition(&one.key, None).between(one.row, other.row).fault_at(ctx, other.row), move |(one, other, generation), around| {
-                format!(
-            "Within generation {generation}, {} was assigned both to member {} ({}) and to member {} ({}){}{around}.",
-            one.key,
-            one.member,
-            ctx.op(one.row),
-            other.member,
-            ctx.op(other.row),
-            shared::of_group(&one.group),
-        )});
+    let found = tally.told(
+        move |(one, other, _)| {
+            Description::of_partition(&one.key, None)
+                .between(one.row, other.row)
+                .fault_at(ctx, other.row)
+        },
+        move |(one, other, generation), around| {
+            format!(
+                "Within generation {generation}, {} was assigned both to member {} ({}) and to member {} ({}){}{around}.",
+                one.key,
+                one.member,
+                ctx.op(one.row),
+                other.member,
+                ctx.op(other.row),
+                shared::of_group(&one.group),
+            )
+        },
+    );
     found.before(overlapping(ctx))
 }
 
@@ -89,18 +97,26 @@ fn overlapping<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |overlap| {let given = &observed.ownership.assignments()[overlap.assignment];
-Description::of_partition(&given.key, None).between(given.row, overlap.row).fault_at(ctx, overlap.row)}, move |overlap, around| {
-        let given = &observed.ownership.assignments()[overlap.assignment];
-                format!(
-            "{} was assigned to member {} in generation {} ({}); {}, more than 3 s later, returned records of it to \
-             member {}, which had it from generation {} and was not told otherwise{around}.",
-            given.key,
-            given.member,
-            given.generation.unwrap_or_default(),
-            ctx.op(given.row),
-            ctx.op(overlap.row),
-            overlap.member,
-            overlap.generation,
-        )})
+    tally.told(
+        move |overlap| {
+            let given = &observed.ownership.assignments()[overlap.assignment];
+            Description::of_partition(&given.key, None)
+                .between(given.row, overlap.row)
+                .fault_at(ctx, overlap.row)
+        },
+        move |overlap, around| {
+            let given = &observed.ownership.assignments()[overlap.assignment];
+            format!(
+                "{} was assigned to member {} in generation {} ({}); {}, more than 3 s later, returned records of it to \
+                 member {}, which had it from generation {} and was not told otherwise{around}.",
+                given.key,
+                given.member,
+                given.generation.unwrap_or_default(),
+                ctx.op(given.row),
+                ctx.op(overlap.row),
+                overlap.member,
+                overlap.generation,
+            )
+        },
+    )
 }

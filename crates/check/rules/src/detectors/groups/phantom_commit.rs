@@ -197,12 +197,18 @@ fn of_share_group<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(row, id, &[row]).offset(Some(offset)), start);
         }
     }
-    tally.told(move |StartOffset {key, row, offset}| Description::of_partition(key, Some(offset)).breach(row).fault_at(ctx, row), move |StartOffset {key, row, offset}, around| {
-                format!(
-            "The coordinator returned the start offset {offset} of {key} for the share group ({}){around}. That is beyond the \
-             end of the log, so the group will skip the next records.",
-            ctx.op(row)
-        )})
+    tally.told(
+        move |StartOffset { key, row, offset }| {
+            Description::of_partition(key, Some(offset)).breach(row).fault_at(ctx, row)
+        },
+        move |StartOffset { key, row, offset }, around| {
+            format!(
+                "The coordinator returned the start offset {offset} of {key} for the share group ({}){around}. That is beyond the \
+                 end of the log, so the group will skip the next records.",
+                ctx.op(row)
+            )
+        },
+    )
 }
 
 fn describe(ctx: &Context<'_>, seen: &Committed, offset: i64, why: Why) -> Description {

@@ -53,13 +53,21 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(start, _, proof)| Description::of_partition(&start.at.1, Some(start.offset)).between(proof, start.row).fault_at(ctx, start.row), move |(start, low, proof), around| {
-        let Start { at: (group, key), row, offset, .. } = start;
-                format!(
-            "Offset {low} of {key} was committed{} ({}). The consumer that was assigned the partition next began at offset {offset} \
-             in {}{around}.",
-            shared::of_group(group),
-            ctx.op(proof),
-            ctx.op(*row),
-        )})
+    tally.told(
+        move |(start, _, proof)| {
+            Description::of_partition(&start.at.1, Some(start.offset))
+                .between(proof, start.row)
+                .fault_at(ctx, start.row)
+        },
+        move |(start, low, proof), around| {
+            let Start { at: (group, key), row, offset, .. } = start;
+            format!(
+                "Offset {low} of {key} was committed{} ({}). The consumer that was assigned the partition next began at offset {offset} \
+                 in {}{around}.",
+                shared::of_group(group),
+                ctx.op(proof),
+                ctx.op(*row),
+            )
+        },
+    )
 }

@@ -190,23 +190,36 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(start, from, id, (offset, slot))| Description::of_record(ctx, id, slot, Some(offset)).between(from.row, start.row).fault_at(ctx, start.row), move |(start, from, id, (offset, slot)), around| {
-        let Start { at: (group, key), row, offset: first, .. } = start;
-                let of = shared::of_group(group);
-        let by = ctx.op(from.row);
-        let known = match from.shown {
-            Shown::Committed => format!("Offset {} of {key} was committed{of} ({by})", from.offset),
-            Shown::Requested => {
-                format!("A commit of offset {} of {key} had been requested{of} ({by})", from.offset)
-            }
-            Shown::Given => {
-                format!("Consumers had read {key}{of} up to offset {} ({by})", from.offset - 1)
-            }
-            Shown::Nothing => format!("No offset of {key} had been committed{of}"),
-        };
-        format!(
-            "{known}. The consumer that was assigned the partition next began at offset {first} in {}{around}, and so skipped {}.",
-            ctx.op(*row),
-            ctx.placed(id, slot, Some(offset)),
-        )})
+    tally.told(
+        move |(start, from, id, (offset, slot))| {
+            Description::of_record(ctx, id, slot, Some(offset))
+                .between(from.row, start.row)
+                .fault_at(ctx, start.row)
+        },
+        move |(start, from, id, (offset, slot)), around| {
+            let Start { at: (group, key), row, offset: first, .. } = start;
+            let of = shared::of_group(group);
+            let by = ctx.op(from.row);
+            let known = match from.shown {
+                Shown::Committed => {
+                    format!("Offset {} of {key} was committed{of} ({by})", from.offset)
+                }
+                Shown::Requested => {
+                    format!(
+                        "A commit of offset {} of {key} had been requested{of} ({by})",
+                        from.offset
+                    )
+                }
+                Shown::Given => {
+                    format!("Consumers had read {key}{of} up to offset {} ({by})", from.offset - 1)
+                }
+                Shown::Nothing => format!("No offset of {key} had been committed{of}"),
+            };
+            format!(
+                "{known}. The consumer that was assigned the partition next began at offset {first} in {}{around}, and so skipped {}.",
+                ctx.op(*row),
+                ctx.placed(id, slot, Some(offset)),
+            )
+        },
+    )
 }

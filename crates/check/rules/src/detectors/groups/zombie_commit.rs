@@ -73,16 +73,24 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(claim, by)| Description::of_partition(&claim.at.1, Some(claim.offset)).between(by.row, claim.row).fault_at(ctx, claim.row), move |(claim, by), around| {
-        let Accepted { at: (group, key), member, generation, row, offset, .. } = claim;
-        let generation = generation.unwrap_or_default();
-                format!(
-            "{key} was given to member {}{} in generation {}, as {} shows; {}, invoked afterwards by member {member} of \
-             generation {generation}, was accepted and committed offset {offset}{around}.",
-            by.member,
-            shared::of_group(group),
-            by.generation.unwrap_or_default(),
-            ctx.op(by.row),
-            ctx.op(*row),
-        )})
+    tally.told(
+        move |(claim, by)| {
+            Description::of_partition(&claim.at.1, Some(claim.offset))
+                .between(by.row, claim.row)
+                .fault_at(ctx, claim.row)
+        },
+        move |(claim, by), around| {
+            let Accepted { at: (group, key), member, generation, row, offset, .. } = claim;
+            let generation = generation.unwrap_or_default();
+            format!(
+                "{key} was given to member {}{} in generation {}, as {} shows; {}, invoked afterwards by member {member} of \
+                 generation {generation}, was accepted and committed offset {offset}{around}.",
+                by.member,
+                shared::of_group(group),
+                by.generation.unwrap_or_default(),
+                ctx.op(by.row),
+                ctx.op(*row),
+            )
+        },
+    )
 }

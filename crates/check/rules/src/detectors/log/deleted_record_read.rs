@@ -83,14 +83,22 @@ fn answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(ends, beginning, _, deletion)| Description::of_partition(&ends.key, Some(beginning)).between(deletion, ends.row).fault_at(ctx, ends.row), move |(ends, beginning, below, deletion), around| {
-                format!(
-            "{} deleted the records of {} below offset {below}; {}, asked afterwards, was told that the log begins at offset \
-             {beginning}{around}.",
-            capital(&ctx.op(deletion)),
-            ends.key,
-            ctx.op(ends.row),
-        )})
+    tally.told(
+        move |(ends, beginning, _, deletion)| {
+            Description::of_partition(&ends.key, Some(beginning))
+                .between(deletion, ends.row)
+                .fault_at(ctx, ends.row)
+        },
+        move |(ends, beginning, below, deletion), around| {
+            format!(
+                "{} deleted the records of {} below offset {below}; {}, asked afterwards, was told that the log begins at offset \
+                 {beginning}{around}.",
+                capital(&ctx.op(deletion)),
+                ends.key,
+                ctx.op(ends.row),
+            )
+        },
+    )
 }
 
 /// The rows since which a consumer has held its topic-partitions.
@@ -161,13 +169,23 @@ fn read<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             _ => {}
         }
     }
-    tally.told(move |(id, slot, offset, (deletion, _), since, row)| {let assigned = ctx.history.pair(since).unwrap_or(since);
-Description::of_record(ctx, id, slot, Some(offset)).promise(deletion).also([assigned]).breach(row).fault_at(ctx, row)}, move |(id, slot, offset, (deletion, below), _, row), around| {
-                let key = ctx.key(id);
-        format!(
-            "{} deleted the records of {key} below offset {below}; {}, whose consumer was assigned afterwards, still received {}{around}.",
-            capital(&ctx.op(deletion)),
-            ctx.op(row),
-            ctx.placed(id, slot, Some(offset)),
-        )})
+    tally.told(
+        move |(id, slot, offset, (deletion, _), since, row)| {
+            let assigned = ctx.history.pair(since).unwrap_or(since);
+            Description::of_record(ctx, id, slot, Some(offset))
+                .promise(deletion)
+                .also([assigned])
+                .breach(row)
+                .fault_at(ctx, row)
+        },
+        move |(id, slot, offset, (deletion, below), _, row), around| {
+            let key = ctx.key(id);
+            format!(
+                "{} deleted the records of {key} below offset {below}; {}, whose consumer was assigned afterwards, still received {}{around}.",
+                capital(&ctx.op(deletion)),
+                ctx.op(row),
+                ctx.placed(id, slot, Some(offset)),
+            )
+        },
+    )
 }

@@ -114,16 +114,24 @@ fn ahead<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(answer, _, figure, latest, _)| Description::of_partition(&answer.key, Some(figure.unwrap_or_default())).between(answer.row, latest.writer).fault_at(ctx, answer.row), move |(answer, id, figure, latest, what), around| {
-        let figure = figure.unwrap_or_default();
-        let (slot, offset) = latest.record;
-        format!(
-            "{} was told that everything of {} below offset {figure} is there{around}, but {} with {} {what} only afterwards.",
-            capital(&ctx.op(answer.row)),
-            answer.key,
-            ctx.op(latest.writer),
-            ctx.placed(id, slot, Some(offset)),
-        )})
+    tally.told(
+        move |(answer, _, figure, latest, _)| {
+            Description::of_partition(&answer.key, Some(figure.unwrap_or_default()))
+                .between(answer.row, latest.writer)
+                .fault_at(ctx, answer.row)
+        },
+        move |(answer, id, figure, latest, what), around| {
+            let figure = figure.unwrap_or_default();
+            let (slot, offset) = latest.record;
+            format!(
+                "{} was told that everything of {} below offset {figure} is there{around}, but {} with {} {what} only afterwards.",
+                capital(&ctx.op(answer.row)),
+                answer.key,
+                ctx.op(latest.writer),
+                ctx.placed(id, slot, Some(offset)),
+            )
+        },
+    )
 }
 
 /// By offset, what came last of the records up to there: the send of one, by its row, and the commit of one, by its time.
@@ -167,12 +175,20 @@ fn moved_starts<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
         }
     }
-    tally.told(move |(id, start)| Description::of_partition(&ctx.key(id), Some(start.offset)).breach(start.row).fault_at(ctx, start.row), move |(id, start), around| {
-        let key = ctx.key(id);
-        format!(
-            "The cluster said that {key} begins at offset {}{around}, but compaction leaves the beginning of a log where it is.",
-            start.offset
-        )})
+    tally.told(
+        move |(id, start)| {
+            Description::of_partition(&ctx.key(id), Some(start.offset))
+                .breach(start.row)
+                .fault_at(ctx, start.row)
+        },
+        move |(id, start), around| {
+            let key = ctx.key(id);
+            format!(
+                "The cluster said that {key} begins at offset {}{around}, but compaction leaves the beginning of a log where it is.",
+                start.offset
+            )
+        },
+    )
 }
 
 /// Ends that the log never reached.
@@ -192,13 +208,21 @@ fn beyond<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(answer, figure, _)| Description::of_partition(&answer.key, Some(figure)).breach(answer.row).fault_at(ctx, answer.row), move |(answer, figure, end), around| {
-                format!(
-            "{} was told that {} {} at offset {figure}{around}, but the log never went beyond offset {end}.",
-            capital(&ctx.op(answer.row)),
-            answer.key,
-            if answer.beginning == Some(figure) { "begins" } else { "ends" },
-        )})
+    tally.told(
+        move |(answer, figure, _)| {
+            Description::of_partition(&answer.key, Some(figure))
+                .breach(answer.row)
+                .fault_at(ctx, answer.row)
+        },
+        move |(answer, figure, end), around| {
+            format!(
+                "{} was told that {} {} at offset {figure}{around}, but the log never went beyond offset {end}.",
+                capital(&ctx.op(answer.row)),
+                answer.key,
+                if answer.beginning == Some(figure) { "begins" } else { "ends" },
+            )
+        },
+    )
 }
 
 /// The `isolation.level` of the query, if it matters and is known.

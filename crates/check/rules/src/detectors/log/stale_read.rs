@@ -112,14 +112,22 @@ fn ends<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |(ends, _, (offset, _, row))| Description::of_partition(&ends.key, Some(offset)).between(row, ends.row).fault_at(ctx, ends.row), move |(ends, end, (offset, is_read, row)), around| {
-                format!(
-            "{} {} offset {offset} of {}; {}, asked afterwards, was told that the log ends at offset {end}{around}.",
-            capital(&ctx.op(row)),
-            if is_read { "read" } else { "was acknowledged at" },
-            ends.key,
-            ctx.op(ends.row),
-        )})
+    tally.told(
+        move |(ends, _, (offset, _, row))| {
+            Description::of_partition(&ends.key, Some(offset))
+                .between(row, ends.row)
+                .fault_at(ctx, ends.row)
+        },
+        move |(ends, end, (offset, is_read, row)), around| {
+            format!(
+                "{} {} offset {offset} of {}; {}, asked afterwards, was told that the log ends at offset {end}{around}.",
+                capital(&ctx.op(row)),
+                if is_read { "read" } else { "was acknowledged at" },
+                ends.key,
+                ctx.op(ends.row),
+            )
+        },
+    )
 }
 
 fn sentence(ctx: &Context<'_>, case: &Passed) -> String {

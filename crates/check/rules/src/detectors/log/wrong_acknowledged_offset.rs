@@ -37,22 +37,31 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let excuse = ctx.promises.loss(ctx.acks(case.rows[0]));
         tally.add(Case::new(case.rows[0], case.key, &case.rows).excuse(excuse), *case);
     }
-    tally.told(move |case| Description::of_record(ctx, case.key, case.slot, Some(case.named)).send(case.rows[0]).breach(case.rows[1]).fault_over(ctx, &case.rows), move |case, around| {
-        let [sent, poll] = case.rows;
+    tally.told(
+        move |case| {
+            Description::of_record(ctx, case.key, case.slot, Some(case.named))
+                .send(case.rows[0])
+                .breach(case.rows[1])
+                .fault_over(ctx, &case.rows)
+        },
+        move |case, around| {
+            let [sent, poll] = case.rows;
 
-        let table = ctx.index.key(case.key);
-        format!(
-            "{} was told offset {} of {} for value {}{around}; {}, and {} returned value {} at offset {}.",
-            capital(&ctx.op(sent)),
-            case.named,
-            ctx.key(case.key),
-            ctx.quoted(table, case.slot),
-            case.instead.map_or_else(
-                || "no poll returned anything there".into(),
-                |instead| format!("that offset holds value {}", ctx.quoted(table, instead)),
-            ),
-            ctx.op(poll),
-            ctx.quoted(table, case.slot),
-            case.found,
-        )})
+            let table = ctx.index.key(case.key);
+            format!(
+                "{} was told offset {} of {} for value {}{around}; {}, and {} returned value {} at offset {}.",
+                capital(&ctx.op(sent)),
+                case.named,
+                ctx.key(case.key),
+                ctx.quoted(table, case.slot),
+                case.instead.map_or_else(
+                    || "no poll returned anything there".into(),
+                    |instead| format!("that offset holds value {}", ctx.quoted(table, instead)),
+                ),
+                ctx.op(poll),
+                ctx.quoted(table, case.slot),
+                case.found,
+            )
+        },
+    )
 }

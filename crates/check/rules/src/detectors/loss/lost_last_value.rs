@@ -70,21 +70,25 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (lost, read),
         );
     }
-    tally.told(|(lost, read)| describe(ctx, lost, read), move |(&LostLastValue {id, record_key: ref name, last, instead}, read), around| {
-                let what = if last.tombstone { "a tombstone for" } else { "the last value of" };
-        let placed = capital(&ctx.placed(id, last.slot, last.offset));
-        let found = instead.zip(read).map(|(old, read)| {
-            let old = ctx.placed(id, old.slot, old.offset);
-            let older =
-                if last.tombstone { "the deleted value" } else { "an older value of that key" };
-            format!("Instead, {} returned {older}: {old}", ctx.op(read))
-        });
-        let found = found.unwrap_or_else(|| "It returned no value of that key at all".into());
-        format!(
-            "{placed} is {what} key {name} and was acknowledged by {}{around}. The final read began afterwards and \
-             went past that offset, but did not return the record. {found}.",
-            ctx.op(last.row),
-        )})
+    tally.told(
+        |(lost, read)| describe(ctx, lost, read),
+        move |(&LostLastValue { id, record_key: ref name, last, instead }, read), around| {
+            let what = if last.tombstone { "a tombstone for" } else { "the last value of" };
+            let placed = capital(&ctx.placed(id, last.slot, last.offset));
+            let found = instead.zip(read).map(|(old, read)| {
+                let old = ctx.placed(id, old.slot, old.offset);
+                let older =
+                    if last.tombstone { "the deleted value" } else { "an older value of that key" };
+                format!("Instead, {} returned {older}: {old}", ctx.op(read))
+            });
+            let found = found.unwrap_or_else(|| "It returned no value of that key at all".into());
+            format!(
+                "{placed} is {what} key {name} and was acknowledged by {}{around}. The final read began afterwards and \
+                 went past that offset, but did not return the record. {found}.",
+                ctx.op(last.row),
+            )
+        },
+    )
 }
 
 /// `read` is the poll that returned an older value instead.

@@ -102,11 +102,19 @@ pub(crate) fn astray<'c>(ctx: &'c Context<'c>, side: Ordering) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |landing| Description::of_partition(&ctx.key(landing.key), Some(landing.poll.1)).between(landing.seek.0, landing.poll.0).fault_at(ctx, landing.poll.0), move |Landing { key, seek: (seek, named), poll: (poll, offset) }, around| {
-        let name = ctx.key(key);
-        format!(
-            "{} moved its consumer to offset {named} of {name}; its next read, {}, began at offset {offset}{around}.",
-            capital(&ctx.op(seek)),
-            ctx.op(poll),
-        )})
+    tally.told(
+        move |landing| {
+            Description::of_partition(&ctx.key(landing.key), Some(landing.poll.1))
+                .between(landing.seek.0, landing.poll.0)
+                .fault_at(ctx, landing.poll.0)
+        },
+        move |Landing { key, seek: (seek, named), poll: (poll, offset) }, around| {
+            let name = ctx.key(key);
+            format!(
+                "{} moved its consumer to offset {named} of {name}; its next read, {}, began at offset {offset}{around}.",
+                capital(&ctx.op(seek)),
+                ctx.op(poll),
+            )
+        },
+    )
 }

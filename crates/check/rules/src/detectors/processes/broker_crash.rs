@@ -34,10 +34,18 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
         let excuse = crash.bad_disk.map(|row| Excuse::unspecified(BAD_DISK, Event::Fault(row)));
         tally.add(Case::new(crash.row, None, &[crash.row]).excuse(excuse), crash);
     }
-    tally.told(move |&Crash {row, exit, ref last_error, ..}| {let exit = Particulars::Exit { code: exit.code, signal: exit.signal };
-Description::default().breach(row).with(exit).logged(last_error.as_deref())}, move |&Crash {node, exit, ref last_error, ..}, _| {
-        let logged = last_error.as_ref().map(|error| format!(" The last error that it logged was {error}."));
-        let logged = logged.unwrap_or_default();
-        let when = words::duration(i64::try_from(exit.at_ns).unwrap_or(i64::MAX));
-        format!("Broker {node} went down {when} into the run ({exit}), although no fault had stopped that process.{logged}")})
+    tally.told(
+        move |&Crash { row, exit, ref last_error, .. }| {
+            let exit = Particulars::Exit { code: exit.code, signal: exit.signal };
+            Description::default().breach(row).with(exit).logged(last_error.as_deref())
+        },
+        move |&Crash { node, exit, ref last_error, .. }, _| {
+            let logged = last_error
+                .as_ref()
+                .map(|error| format!(" The last error that it logged was {error}."));
+            let logged = logged.unwrap_or_default();
+            let when = words::duration(i64::try_from(exit.at_ns).unwrap_or(i64::MAX));
+            format!("Broker {node} went down {when} into the run ({exit}), although no fault had stopped that process.{logged}")
+        },
+    )
 }

@@ -31,21 +31,30 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(Case::new(*row, None, &[*row]), (one, failover));
         }
     }
-    tally.told(move |(EarlyStall {row, stall, ..}, _)| Description::default().breach(*row).lasting(stall.until - stall.since), move |(EarlyStall {stall, ..}, Failover {dead, successes, period}), _| {
-        let (took, keys) = (stall.until - stall.since, words::list_some(&stall.keys, 4));
-        let (task, done) = match &stall.id {
-            Some(id) => (format!("end a transaction of {id}"), "with the same coordinator committed a transaction".to_owned()),
-            None => (format!("write to {keys}"), format!("wrote to {keys}")),
-        };
-        format!(
-            "Client {} could not {task} for {}. While {} {} {} down, a client of librdkafka {done} {} within {}. {}",
-            stall.process.unwrap_or_default(),
-            words::duration(took),
-            if dead.len() == 1 { "broker" } else { "brokers" },
-            words::list(dead),
-            if dead.len() == 1 { "was" } else { "were" },
-            words::counted(successes, "time", "times"),
-            words::duration(period.to - period.from),
-            stalls::requests_in_words(stall).unwrap_or_default(),
-        )})
+    tally.told(
+        move |(EarlyStall { row, stall, .. }, _)| {
+            Description::default().breach(*row).lasting(stall.until - stall.since)
+        },
+        move |(EarlyStall { stall, .. }, Failover { dead, successes, period }), _| {
+            let (took, keys) = (stall.until - stall.since, words::list_some(&stall.keys, 4));
+            let (task, done) = match &stall.id {
+                Some(id) => (
+                    format!("end a transaction of {id}"),
+                    "with the same coordinator committed a transaction".to_owned(),
+                ),
+                None => (format!("write to {keys}"), format!("wrote to {keys}")),
+            };
+            format!(
+                "Client {} could not {task} for {}. While {} {} {} down, a client of librdkafka {done} {} within {}. {}",
+                stall.process.unwrap_or_default(),
+                words::duration(took),
+                if dead.len() == 1 { "broker" } else { "brokers" },
+                words::list(dead),
+                if dead.len() == 1 { "was" } else { "were" },
+                words::counted(successes, "time", "times"),
+                words::duration(period.to - period.from),
+                stalls::requests_in_words(stall).unwrap_or_default(),
+            )
+        },
+    )
 }

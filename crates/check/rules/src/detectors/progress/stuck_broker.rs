@@ -43,11 +43,18 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             .then(|| Excuse::unspecified(TOO_SOON, Event::Unrecorded));
         tally.add(Case::new(row, None, &[row]).excuse(excuse), (stuck, took));
     }
-    tally.told(move |(Stuck {row, last_error, ..}, took)| Description::default().breach(row).lasting(took).logged(last_error), move |(Stuck {node, last_error, ..}, took), _| {
-        let logged = last_error.map(|error| format!(" The last error that it logged was {error}."));
-        format!(
-            "Broker {node} was started again, and had not answered when the run ended {} later.{}",
-            words::duration(took),
-            logged.unwrap_or_default()
-        )})
+    tally.told(
+        move |(Stuck { row, last_error, .. }, took)| {
+            Description::default().breach(row).lasting(took).logged(last_error)
+        },
+        move |(Stuck { node, last_error, .. }, took), _| {
+            let logged =
+                last_error.map(|error| format!(" The last error that it logged was {error}."));
+            format!(
+                "Broker {node} was started again, and had not answered when the run ended {} later.{}",
+                words::duration(took),
+                logged.unwrap_or_default()
+            )
+        },
+    )
 }

@@ -37,6 +37,16 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (key, offset, rows),
         );
     }
-    tally.told(move |(key, offset, rows @ [_, first, second])| Description::of_partition(key, Some(offset)).also([rows[0]]).between(first, second), move |(key, offset, [_, first, second]), _| {
-        format!("Two members held offset {offset} of {key} at once, from {} and {}, before its lock could expire.", ctx.op(first), ctx.op(second))})
+    tally.told(
+        move |(key, offset, rows @ [_, first, second])| {
+            Description::of_partition(key, Some(offset)).also([rows[0]]).between(first, second)
+        },
+        move |(key, offset, [_, first, second]), _| {
+            format!(
+                "Two members held offset {offset} of {key} at once, from {} and {}, before its lock could expire.",
+                ctx.op(first),
+                ctx.op(second)
+            )
+        },
+    )
 }

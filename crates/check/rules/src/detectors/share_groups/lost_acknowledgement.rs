@@ -44,9 +44,13 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(case, (key, offset, rows));
         }
     }
-    tally.told(move |(key, offset, rows @ [_, ended, again])| Description::of_partition(key, Some(offset)).also([rows[0]]).between(ended, again), move |(key, offset, [_, ended, again]), _| {
-        let (ended, again) = (ctx.op(ended), ctx.op(again));
-        format!(
-            "The client reported no outcome for offset {offset} of {key} in {ended}, and {again} received that record again."
-        )})
+    tally.told(
+        move |(key, offset, rows @ [_, ended, again])| {
+            Description::of_partition(key, Some(offset)).also([rows[0]]).between(ended, again)
+        },
+        move |(key, offset, [_, ended, again]), _| {
+            let (ended, again) = (ctx.op(ended), ctx.op(again));
+            format!("The client reported no outcome for offset {offset} of {key} in {ended}, and {again} received that record again.")
+        },
+    )
 }

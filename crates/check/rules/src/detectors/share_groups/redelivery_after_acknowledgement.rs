@@ -59,8 +59,18 @@ fn recorded<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (key, offset, rows),
         );
     }
-    tally.told(move |(key, offset, rows @ [_, confirmed, again])| Description::of_partition(key, Some(offset)).also([rows[0]]).between(confirmed, again), move |(key, offset, [_, confirmed, again]), _| {
-        format!("The broker confirmed {} of offset {offset} of {key}, and {} received that record again.", ctx.op(confirmed), ctx.op(again))})
+    tally.told(
+        move |(key, offset, rows @ [_, confirmed, again])| {
+            Description::of_partition(key, Some(offset)).also([rows[0]]).between(confirmed, again)
+        },
+        move |(key, offset, [_, confirmed, again]), _| {
+            format!(
+                "The broker confirmed {} of offset {offset} of {key}, and {} received that record again.",
+                ctx.op(confirmed),
+                ctx.op(again)
+            )
+        },
+    )
 }
 
 fn printed<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
@@ -107,14 +117,20 @@ fn printed<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |((confirmed, _), row, Shared {key, ..}, offset)| Description::of_partition(key, Some(offset)).between(confirmed, row), move |((_, first), _, Shared {key, file, member, ..}, offset), _| {
-        let who = if first.member == *member {
-            "the same member".into()
-        } else {
-            format!("another member in {file}")
-        };
-        format!(
-            "The broker confirmed the acknowledgement of offset {offset} of {key} in {}, and then delivered it to {who}.",
-            first.file
-        )})
+    tally.told(
+        move |((confirmed, _), row, Shared { key, .. }, offset)| {
+            Description::of_partition(key, Some(offset)).between(confirmed, row)
+        },
+        move |((_, first), _, Shared { key, file, member, .. }, offset), _| {
+            let who = if first.member == *member {
+                "the same member".into()
+            } else {
+                format!("another member in {file}")
+            };
+            format!(
+                "The broker confirmed the acknowledgement of offset {offset} of {key} in {}, and then delivered it to {who}.",
+                first.file
+            )
+        },
+    )
 }

@@ -39,13 +39,28 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (one, passed),
         );
     }
-    tally.told(move |(Shared {key, offset, sent, record, ..}, passed)| {let last = record.deliveries.last().into_iter().flat_map(|one| {
-[Some(one.row), one.answer.and_then(|answer| Some(answer.ended?.0))]
-});
-Description::of_partition(key, Some(offset)).send(sent).also(last.flatten().filter(|row| *row < passed)).breach(passed)}, move |(Shared {key, offset, sent, record, ..}, _), _| {
-        let what = match record.count() {
-            0 => "no member ever received it".to_owned(),
-            seen => format!("no member accepted or rejected it, and it had only {seen} of {} deliveries", share_groups::limits(ctx).deliveries),
-        };
-        format!("The share group is done with offset {offset} of {key}, which {} wrote, although {what}.", ctx.op(sent))})
+    tally.told(
+        move |(Shared { key, offset, sent, record, .. }, passed)| {
+            let last = record.deliveries.last().into_iter().flat_map(|one| {
+                [Some(one.row), one.answer.and_then(|answer| Some(answer.ended?.0))]
+            });
+            Description::of_partition(key, Some(offset))
+                .send(sent)
+                .also(last.flatten().filter(|row| *row < passed))
+                .breach(passed)
+        },
+        move |(Shared { key, offset, sent, record, .. }, _), _| {
+            let what = match record.count() {
+                0 => "no member ever received it".to_owned(),
+                seen => format!(
+                    "no member accepted or rejected it, and it had only {seen} of {} deliveries",
+                    share_groups::limits(ctx).deliveries
+                ),
+            };
+            format!(
+                "The share group is done with offset {offset} of {key}, which {} wrote, although {what}.",
+                ctx.op(sent)
+            )
+        },
+    )
 }

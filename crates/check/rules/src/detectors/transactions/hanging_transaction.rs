@@ -123,16 +123,22 @@ fn in_dumps<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             );
         }
     }
-    tally.told(move |((from, first), (to, _), _)| Description::of_partition(&first.key, Some(first.first)).between(*from, *to), move |((_, first), (_, last), stood), _| {
-        format!(
-            "In {}, the transaction that producer id {} began at offset {} of {} has no marker, although the batch at offset {} is {} younger.",
-            first.file,
-            first.producer.unwrap_or_default().0,
-            first.first,
-            first.key,
-            last.first,
-            duration(stood)
-        )})
+    tally.told(
+        move |((from, first), (to, _), _)| {
+            Description::of_partition(&first.key, Some(first.first)).between(*from, *to)
+        },
+        move |((_, first), (_, last), stood), _| {
+            format!(
+                "In {}, the transaction that producer id {} began at offset {} of {} has no marker, although the batch at offset {} is {} younger.",
+                first.file,
+                first.producer.unwrap_or_default().0,
+                first.first,
+                first.key,
+                last.first,
+                duration(stood)
+            )
+        },
+    )
 }
 
 /// A coordinator ends only the transactions in its log, and a fault before this row may have taken the end of that log.
@@ -190,18 +196,25 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
         }
     }
-    tally.told(move |(first, last, _)| Description::of_partition(&last.key, last.figures[LAST_STABLE]).between(first.row, last.row), move |(first, last, stood), _| {
-        let offset = last.figures[LAST_STABLE];
-        format!(
-            "The last stable offset of {} stayed at {} for {}, from {} to {}, while the high watermark was at {}. The transaction that \
-             begins at the last stable offset was open all that time.",
-            last.key,
-            offset.unwrap_or_default(),
-            duration(stood),
-            ctx.op(first.row),
-            ctx.op(last.row),
-            last.figures[HIGH_WATERMARK].unwrap_or_default(),
-        )})
+    tally.told(
+        move |(first, last, _)| {
+            Description::of_partition(&last.key, last.figures[LAST_STABLE])
+                .between(first.row, last.row)
+        },
+        move |(first, last, stood), _| {
+            let offset = last.figures[LAST_STABLE];
+            format!(
+                "The last stable offset of {} stayed at {} for {}, from {} to {}, while the high watermark was at {}. The transaction that \
+                 begins at the last stable offset was open all that time.",
+                last.key,
+                offset.unwrap_or_default(),
+                duration(stood),
+                ctx.op(first.row),
+                ctx.op(last.row),
+                last.figures[HIGH_WATERMARK].unwrap_or_default(),
+            )
+        },
+    )
 }
 
 const OTHERS: &str = "Producers that the history does not show may have kept committing this offset in new transactions (KIP-447).";
@@ -241,12 +254,20 @@ fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (first, last, stood),
         );
     }
-    tally.told(move |(first, last, _)| Description::of_partition(&last.at.1, None).between(first.row, last.row).with(Particulars::StuckGroup(last.at.0.clone())), move |(first, last, stood), _| {
-        let (group, key) = &last.at;
-        format!(
-            "Group {group} could not fetch its offset of {key} for {}, from {} to {}: a transaction that commits it was open all that time.",
-            duration(stood),
-            ctx.op(first.row),
-            ctx.op(last.row),
-        )})
+    tally.told(
+        move |(first, last, _)| {
+            Description::of_partition(&last.at.1, None)
+                .between(first.row, last.row)
+                .with(Particulars::StuckGroup(last.at.0.clone()))
+        },
+        move |(first, last, stood), _| {
+            let (group, key) = &last.at;
+            format!(
+                "Group {group} could not fetch its offset of {key} for {}, from {} to {}: a transaction that commits it was open all that time.",
+                duration(stood),
+                ctx.op(first.row),
+                ctx.op(last.row),
+            )
+        },
+    )
 }

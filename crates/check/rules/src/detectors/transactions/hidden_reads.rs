@@ -32,11 +32,15 @@ pub(crate) fn of_aborted<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             (*row, read),
         );
     }
-    tally.told(move |(row, HiddenRead {key, offset, ..})| Description::of_partition(key, Some(*offset)).breach(row), move |(_, HiddenRead {key, file, offset, marker, ..}), _| {
-        let end = marker.map_or("no marker for its transaction".into(), |at| {
-            format!("the ABORT marker of its transaction at offset {at}")
-        });
-        format!(
-            "The reader of {file} received offset {offset} of {key}, although the dump has {end}."
-        )})
+    tally.told(
+        move |(row, HiddenRead { key, offset, .. })| {
+            Description::of_partition(key, Some(*offset)).breach(row)
+        },
+        move |(_, HiddenRead { key, file, offset, marker, .. }), _| {
+            let end = marker.map_or("no marker for its transaction".into(), |at| {
+                format!("the ABORT marker of its transaction at offset {at}")
+            });
+            format!("The reader of {file} received offset {offset} of {key}, although the dump has {end}.")
+        },
+    )
 }

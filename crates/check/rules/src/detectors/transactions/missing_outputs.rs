@@ -110,13 +110,19 @@ pub(crate) fn run<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             }
         }
     }
-    tally.told(move |(row, seen, (id, slot, offset))| Description::of_record(ctx, id, slot, offset).between(row, seen.row).fault_at(ctx, row), move |(row, seen, (id, slot, offset)), around| {
-                format!(
-            "{} found offset {} of {}, which only {} had committed{around}, but the final read skipped its output, {}.",
-            capital(&ctx.op(seen.row)),
-            seen.offset.unwrap_or_default(),
-            seen.at.1,
-            ctx.op(row),
-            ctx.placed(id, slot, offset),
-        )})
+    tally.told(
+        move |(row, seen, (id, slot, offset))| {
+            Description::of_record(ctx, id, slot, offset).between(row, seen.row).fault_at(ctx, row)
+        },
+        move |(row, seen, (id, slot, offset)), around| {
+            format!(
+                "{} found offset {} of {}, which only {} had committed{around}, but the final read skipped its output, {}.",
+                capital(&ctx.op(seen.row)),
+                seen.offset.unwrap_or_default(),
+                seen.at.1,
+                ctx.op(row),
+                ctx.placed(id, slot, offset),
+            )
+        },
+    )
 }

@@ -115,21 +115,33 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             tally.add(case, (i, by, read));
         }
     }
-    tally.told(move |(i, by, read)| {let record = read.map(|(id, slot, _)| Description::of_record(ctx, id, slot, None));
-record.unwrap_or_default().between(by.row, i).also(read.map(|(.., row)| row)).fault_at(ctx, i)}, move |(i, by, read), around| {
-                let effect = match read {
-            Some((id, slot, row)) => format!("{} read {}", ctx.op(row), ctx.placed(id, slot, None)),
-            None => "it was acknowledged".into(),
-        };
-        format!(
-            "Client {} took over the transactional id with {}; {}, {} afterwards{around}, took effect: {effect}.",
-            by.process,
-            ctx.op(by.row),
-            ctx.op(i),
-            if ctx.invoked(i).is_some_and(|at| by.row < at) {
-                "which its former owner invoked"
-            } else {
-                "whose commit its former owner requested"
-            },
-        )})
+    tally.told(
+        move |(i, by, read)| {
+            let record = read.map(|(id, slot, _)| Description::of_record(ctx, id, slot, None));
+            record
+                .unwrap_or_default()
+                .between(by.row, i)
+                .also(read.map(|(.., row)| row))
+                .fault_at(ctx, i)
+        },
+        move |(i, by, read), around| {
+            let effect = match read {
+                Some((id, slot, row)) => {
+                    format!("{} read {}", ctx.op(row), ctx.placed(id, slot, None))
+                }
+                None => "it was acknowledged".into(),
+            };
+            format!(
+                "Client {} took over the transactional id with {}; {}, {} afterwards{around}, took effect: {effect}.",
+                by.process,
+                ctx.op(by.row),
+                ctx.op(i),
+                if ctx.invoked(i).is_some_and(|at| by.row < at) {
+                    "which its former owner invoked"
+                } else {
+                    "whose commit its former owner requested"
+                },
+            )
+        },
+    )
 }

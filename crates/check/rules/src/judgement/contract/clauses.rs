@@ -34,7 +34,7 @@ const SHARED: &str = "Members of a share group take turns on a partition: each r
 
 /// Why an acknowledged send proves nothing where transactions end in rows of their own.
 const ABORTED_APART: &str = "Clients aborted transactions in separate operations, which undoes sends that had been acknowledged (KIP-98): \
-                             record each transaction as one `txn`.";
+     record each transaction as one `txn`.";
 
 /// Whether it is judged by acknowledged records that were not read.
 fn rests_on_sends(clause: Clause) -> bool {
@@ -88,7 +88,7 @@ fn rests_on_logs(clause: Clause) -> bool {
 }
 
 const INTEGRITY: &str = "A consumer receives what a producer sent, unchanged and only after it was sent; with read_committed, only after its \
-    transaction has ended. A checksum protects every batch (KIP-98).";
+                         transaction has ended. A checksum protects every batch (KIP-98).";
 const PROTOCOL: &str = "A response is encoded in the version of its request, and answers that request (Kafka protocol guide).";
 const CLIENT_RUNS: &str = "A library reports errors, and does not end its process.";
 const RUNS: &str = "A broker that is started serves until it is stopped, whatever its clients, its peers and the network do.";
@@ -169,16 +169,16 @@ fn promise(p: &Promises, clause: Clause) -> Ruling {
 }
 
 const TRANSACTION_TIMEOUT: &str = "The coordinator aborts a transaction that is open for longer than transaction.timeout.ms (Kafka \
-                                   producer configuration, transaction.timeout.ms).";
+     producer configuration, transaction.timeout.ms).";
 
 const SPECIFICATION: &str = "A partition is one log that consumers read in order, and a group has one committed offset in it. Only retries, elections, \
-             aborts, removals, seeks and rebalances change what clients see (Kafka design).";
+     aborts, removals, seeks and rebalances change what clients see (Kafka design).";
 
 const LOG_ORDER: &str = "A broker appends each batch at the end of its log, with the next offsets (Kafka implementation, log).";
 
 const SHARE_DELIVERY: &str = "A share group receives each record until it is accepted, rejected or at its delivery limit, and then no more. One \
-                              member holds it at a time, a poll has increasing offsets, and a failed acknowledgement is reported \
-                              (KafkaShareConsumer; KIP-932).";
+     member holds it at a time, a poll has increasing offsets, and a failed acknowledgement is reported \
+     (KafkaShareConsumer; KIP-932).";
 
 const HIDES_ABORTED: &str =
     "isolation.level=read_committed never returns a record of an aborted transaction (KIP-98).";
@@ -191,10 +191,7 @@ const TIME_LOOKUP: &str = "The cluster returns the earliest offset whose timesta
 
 fn acknowledged_offset(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
-        ruling(
-            Violation,
-            "A produce response names the offset assigned to the first record of each batch (Kafka protocol guide, Produce).",
-        )
+        ruling(Violation, "A produce response names the offset assigned to the first record of each batch (Kafka protocol guide, Produce).")
     })
 }
 
@@ -331,7 +328,7 @@ fn stable(clause: Clause) -> Ruling {
 fn isolation_unknown(what: &str) -> Ruling {
     let text = format!(
         "Whether consumers see {what} depends on isolation.level, which the history does not say; read_uncommitted is the default of \
-         Java's client (Kafka consumer configuration, isolation.level)."
+                        Java's client (Kafka consumer configuration, isolation.level)."
     );
     Ruling { need: Some(Need::Isolation), ..ruling(Unspecified, text) }
 }
@@ -380,7 +377,7 @@ fn between_polls() -> Ruling {
     ruling(
         Violation,
         "An assigned consumer's position moves only by what it polls: the next poll continues right after the last record (Kafka consumer, \
-         offsets and consumer position).",
+                       offsets and consumer position).",
     )
 }
 
@@ -389,7 +386,7 @@ fn group_delivery() -> Ruling {
     ruling(
         Violation,
         "While a member keeps a partition its position moves only by what it polls, so the group receives every record; no rebalance \
-         happened between these polls (Kafka consumer, offsets and consumer position; group management).",
+                       happened between these polls (Kafka consumer, offsets and consumer position; group management).",
     )
 }
 
@@ -397,16 +394,13 @@ fn within_poll() -> Ruling {
     ruling(
         Violation,
         "A poll returns the records of a partition in offset order and skips none that the consumer may see (Kafka consumer, offsets and \
-         consumer position).",
+                       consumer position).",
     )
 }
 
 fn send_order_between(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
-        ruling(
-            Violation,
-            "A partition holds the records of one producer in the order in which it sent them (Kafka design, message delivery semantics).",
-        )
+        ruling(Violation, "A partition holds the records of one producer in the order in which it sent them (Kafka design, message delivery semantics).")
     })
 }
 
@@ -430,11 +424,8 @@ fn send_order_within(p: &Promises) -> Ruling {
 
 fn real_time_order(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
-        ruling(
-            Violation,
-            "The leader appends in the order of arrival: a record sent after another was acknowledged gets a higher \
-             offset (Kafka design, replication; KIP-101).",
-        )
+        ruling(Violation, "The leader appends in the order of arrival: a record sent after another was acknowledged gets a higher \
+                           offset (Kafka design, replication; KIP-101).")
     })
 }
 
@@ -481,7 +472,7 @@ fn commits_follow(p: &Promises) -> Ruling {
     ruling(
         Unspecified,
         "An application may commit any offset. Committing more than the group received skips records permanently; committing less causes \
-         them to be processed again (Kafka consumer, offsets and consumer position).",
+                         them to be processed again (Kafka consumer, offsets and consumer position).",
     )
 }
 
@@ -489,17 +480,14 @@ fn group_position() -> Ruling {
     ruling(
         Violation,
         "An acknowledged commit is replicated, and the partition's next owner resumes there (Kafka consumer, offsets and consumer \
-         position; consumer groups).",
+                       position; consumer groups).",
     )
 }
 
 fn last_value(p: &Promises) -> Ruling {
     weakness(p).unwrap_or_else(|| {
-        ruling(
-            Violation,
-            "Compaction keeps at least the last record of each key. It keeps a tombstone for delete.retention.ms, and at least as long as \
-             the records that it deletes (Kafka design, log compaction).",
-        )
+        ruling(Violation, "Compaction keeps at least the last record of each key. It keeps a tombstone for delete.retention.ms, and at least as long as \
+                           the records that it deletes (Kafka design, log compaction).")
     })
 }
 
@@ -527,7 +515,7 @@ fn exactly_once(p: &Promises) -> Ruling {
     ruling(
         Violation,
         "Outputs and consumed offsets of a transaction are committed together or not at all, so that each input is \
-         processed exactly once (KIP-98; KIP-447).",
+                       processed exactly once (KIP-98; KIP-447).",
     )
 }
 

@@ -34,7 +34,7 @@ pub(super) enum Scope<'a> {
 type Rule = fn(&Reader<'_>, &Captures<'_>, Scope<'_>) -> Option<bool>;
 
 static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
-    let rules: [(&str, Rule); 21] = [
+    let rules: [(&str, Rule); 22] = [
         (r"(RF|min\.ISR) (#)", setting),
         // Settings, sources and the names of anomalies.
         (r"[\w.]+=-?\w+|\b(?:KIP|KAFKA|PL)-\d+|\bG\d\w*|at least 3 replicas", |_, _, _| Some(true)),
@@ -67,6 +67,10 @@ static RULES: LazyLock<Vec<(Regex, Rule)>> = LazyLock::new(|| {
         (r"\bsent (#) records? to (@)", batch),
         (r"\bwrite to (@) was", |reader, found, _| {
             Some(reader.facts.records.contains_key(&found[1]))
+        }),
+        (r"\b(#) (?:was|were) not tested", |reader, found, _| {
+            let untested = reader.report.promises.iter().filter(|one| one.1.word() == "not tested");
+            Some(usize::try_from(numbers(&found[1])[0]) == Ok(untested.count()))
         }),
         (r"\b(#) sends were tried", |reader, found, _| {
             let sends = reader.report.counts.sends;
