@@ -296,7 +296,8 @@ pub(crate) fn of_node(
     let (node, time, row) = at;
     let said = ctx.history.logged_line(row);
     // Events that one node logged stay in its order.
-    let read = said.as_ref().and_then(|(at, _)| i64::try_from((*at)?).ok());
+    let read =
+        said.as_ref().and_then(|(at, _)| at.map_or(ctx.history.time(row), |at| at.try_into().ok()));
     let (time, op) = (Some(read.unwrap_or(time)), Some(row as u64));
     let line = said.map(|(_, line)| line);
     Link { step, time, node: Some(node), process: None, label, text, op, line }
