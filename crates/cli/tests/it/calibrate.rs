@@ -31,10 +31,12 @@ fn edited(folder: &Path, edit: impl FnOnce(&mut Value)) -> Vec<Value> {
 /// Makes a campaign look as if its executor was killed after so many outcomes.
 fn cut_short(campaign: &mut Value, after: usize) {
     let lost = campaign.pointer_mut(OUTCOMES).unwrap().as_array_mut().unwrap().split_off(after);
-    for run in campaign["runs"].as_array_mut().unwrap() {
-        if lost.iter().any(|outcome| outcome["key"] == run["summary"]) {
-            run["state"] = "running".into();
-        }
+    let open = OUTCOMES.replace("outcomes", "open");
+    for outcome in lost {
+        let mut runs = campaign["runs"].as_array().unwrap().iter();
+        let at = runs.position(|run| run["summary"] == outcome["key"]).unwrap();
+        campaign["runs"][at]["state"] = "running".into();
+        campaign.pointer_mut(&open).unwrap()[at] = outcome;
     }
     campaign["state"] = "running".into();
 }
