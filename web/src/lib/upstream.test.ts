@@ -1,9 +1,12 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 import { expect, it } from "vitest";
 import { adviceOf, isUpstream, upstreamName } from "./upstream";
 
 it("links every bug that Perjury cites", () => {
-  const catalogue = readFileSync("../crates/core/report/src/catalogue/published.rs", "utf8");
+  const folder = "../crates/core/report/src/catalogue/causes";
+  const catalogue = readdirSync(folder)
+    .map((file) => readFileSync(`${folder}/${file}`, "utf8"))
+    .join("");
   const links = catalogue.match(/(?<=link: ")[^"]+/g) ?? [];
   expect(links).not.toEqual([]);
   for (const address of links)
