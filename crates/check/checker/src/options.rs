@@ -142,7 +142,7 @@ impl Options {
         self
     }
 
-    /// Those that bear on the rules.
+    /// The options that bear on the rules.
     pub(crate) fn of_rules(&self) -> perjury_rules::options::Options {
         let &Options { contract, ww_deps, examples_max, threads, .. } = self;
         perjury_rules::options::Options {

@@ -39,7 +39,7 @@ pub(crate) fn unbroken(
     })
 }
 
-/// The same for a history on which no rule could run. A reason of its report says why.
+/// The results for a history on which no rule could run. A reason of its report says why.
 pub(crate) fn unchecked() -> Results {
     Results::new(|_| {
         PromiseResult::not_tested(Lack::Undecided, "The history could not be checked.")

@@ -7,9 +7,9 @@ use std::ops::Range;
 /// The brokers that may lack what a fault destroyed.
 #[derive(Debug, Clone)]
 pub struct DataLoss {
-    /// Those that lost data at that time, or had not recovered from an earlier loss.
+    /// The replicas that lost data at that time, or had not recovered from an earlier loss.
     pub(crate) lost: BTreeSet<i32>,
-    /// Those, and the ones that another fault may have kept out of sync.
+    /// The replicas that lost data, and those that another fault may have kept out of sync.
     pub(crate) lost_or_behind: BTreeSet<i32>,
 }
 

@@ -139,7 +139,7 @@ fn on_replicas(risk: Risk, fault: &Fault, last: Option<usize>) -> Exposure {
     }
 }
 
-/// The same from the time at which one of them leads.
+/// The exposure from the time at which a broker that the fault hit leads.
 fn on_leader(mut own: Exposure, fault: &Fault, led: &Affected) -> Exposure {
     if led.from > fault.period().from {
         own.span.period.from = led.from;

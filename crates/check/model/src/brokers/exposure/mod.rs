@@ -23,11 +23,11 @@ use std::sync::{Arc, OnceLock};
 /// What keeps its state in the partitions of an internal topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Coordinator {
-    /// That of groups and their offsets.
+    /// The coordinator of groups and their offsets.
     Group,
-    /// That of transactions.
+    /// The coordinator of transactions.
     Transaction,
-    /// That of the records of share groups.
+    /// The coordinator of the records of share groups.
     Share,
 }
 

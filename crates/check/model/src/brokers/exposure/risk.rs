@@ -53,9 +53,9 @@ impl From<Period> for Span {
 /// How many of a partition's replicas lack what a fault destroyed; `usize::MAX` for all.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Lacking {
-    /// Those that lost data at that time, or had not recovered from an earlier loss.
+    /// The replicas that lost data at that time, or had not recovered from an earlier loss.
     pub lost: usize,
-    /// Those, and the ones that another fault may have kept out of sync.
+    /// The replicas that lost data, and those that another fault may have kept out of sync.
     pub lost_or_behind: usize,
 }
 
