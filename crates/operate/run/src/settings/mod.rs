@@ -348,6 +348,9 @@ settings! {
     #[arg(long, num_args = 0..=1, default_missing_value = "true", help_heading = CLIENTS)]
     mixed_protocols: bool = stored!(worker.client.mixed_protocols)
         .check(|plan| match plan.worker.client.mixed_protocols {
+            true if plan.cluster.capabilities().is_embedded => {
+                Err("the embedded cluster does not convert groups: leave out --mixed-protocols, or use --cluster kafka".into())
+            }
             true => check_option_of_members(plan, "mixed_protocols", "group.protocol"),
             false => Ok(()),
         })

@@ -87,9 +87,8 @@ impl ConsumerGroup {
     ) -> Result<Instruction, ResponseError> {
         let Heartbeat { member_id: id, epoch, topics, owned, pattern, existing } = request;
         pattern.as_deref().map(whole_name).transpose()?;
+        self.expire(now);
         let (group, heard) = (&mut self.record, &mut self.heard);
-        group.members.retain(|id, _| now - *heard.entry(id.clone()).or_insert(now) < SESSION);
-        heard.retain(|id, _| group.members.contains_key(id));
         if epoch < 0 {
             group.members.remove(&id);
             return Ok(Instruction { epoch, assignment: None });
@@ -122,6 +121,13 @@ impl ConsumerGroup {
         let member = &group.members[&id];
         let assignment = (member.owned != member.assigned).then(|| member.assigned.clone());
         Ok(Instruction { epoch: member.epoch, assignment })
+    }
+
+    /// Removes the members whose sessions have ended.
+    pub(crate) fn expire(&mut self, now: Instant) {
+        let (group, heard) = (&mut self.record, &mut self.heard);
+        group.members.retain(|id, _| now - *heard.entry(id.clone()).or_insert(now) < SESSION);
+        heard.retain(|id, _| group.members.contains_key(id));
     }
 
     /// Whether it has no members.

@@ -1,4 +1,6 @@
 //! The group requests: join, sync, heartbeat, leave, commit and fetch offsets.
+//!
+//! A group that has members refuses those of the other protocol, as Kafka's does with `group.consumer.migration.policy=disabled`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -77,6 +79,17 @@ impl Coordinators {
         let longest = request.rebalance_timeout + request.session_timeout;
         {
             let mut state = shard.lock();
+            if let Some(other) = state.consumer_groups.get(group).filter(|other| !other.is_empty())
+            {
+                let mut other = other.clone();
+                other.expire(Instant::now());
+                if other.is_empty() {
+                    shard.append(&state, &[consumer_group_record(group, &other.record)], None)?;
+                }
+                let is_free = other.is_empty();
+                state.consumer_groups.insert(group.to_owned(), other);
+                is_free.then_some(()).ok_or(ResponseError::InconsistentGroupProtocol)?;
+            }
             let group = state.groups.entry(group.to_owned()).or_default();
             group.join(request, Instant::now(), sender, alone);
         }
@@ -150,6 +163,9 @@ impl Coordinators {
         };
         let (reply, offset) = {
             let mut state = shard.lock();
+            if state.groups.get(group).is_some_and(|classic| classic.state() != "Empty") {
+                return Err(ResponseError::GroupIdNotFound);
+            }
             let before = state.consumer_groups.entry(group.to_owned()).or_default();
             // What cannot be written has not happened.
             let mut after = before.clone();

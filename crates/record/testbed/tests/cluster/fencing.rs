@@ -9,8 +9,8 @@ use kafka_protocol::messages::offset_for_leader_epoch_request::{
     OffsetForLeaderPartition, OffsetForLeaderTopic,
 };
 use kafka_protocol::messages::{
-    BrokerId, FetchRequest, GroupId, JoinGroupRequest, OffsetForLeaderEpochRequest,
-    SyncGroupRequest,
+    BrokerId, ConsumerGroupHeartbeatRequest, FetchRequest, GroupId, JoinGroupRequest,
+    OffsetForLeaderEpochRequest, SyncGroupRequest,
 };
 
 use crate::support::client::{Client, topic_name};
@@ -194,4 +194,39 @@ async fn a_coordinator_without_its_followers_hands_out_no_assignment() {
     let (one, other) = tokio::join!(first.call(&sync, 1), second.call(&sync, 1));
     assert_ne!(one.unwrap().error_code, 0);
     assert_ne!(other.unwrap().error_code, 0);
+}
+
+#[tokio::test]
+async fn a_group_with_members_refuses_those_of_the_other_protocol() {
+    let cluster = Cluster::start(&[]).await;
+    let (classic, consumer) = ("classic", "consumer");
+    let join = async |group: &'static str, protocol: &str| {
+        let node = cluster.coordinator(group, Coordinated::Group).await;
+        let mut client = cluster.client(node).await.ok()?;
+        let group = GroupId(group.into());
+        if protocol == consumer {
+            let heartbeat = ConsumerGroupHeartbeatRequest::default()
+                .with_group_id(group)
+                .with_member_id("a".into())
+                .with_subscribed_topic_names(Some(vec![topic_name("t")]));
+            return Some(client.call(&heartbeat, 1).await.ok()?.error_code);
+        }
+        let join = JoinGroupRequest::default()
+            .with_group_id(group)
+            .with_session_timeout_ms(30_000)
+            .with_rebalance_timeout_ms(30_000)
+            .with_protocol_type("consumer".into())
+            .with_protocols(vec![JoinGroupRequestProtocol::default().with_name("range".into())]);
+        Some(client.call(&join, 2).await.ok()?.error_code)
+    };
+    for (first, second, error) in [
+        (classic, consumer, ResponseError::GroupIdNotFound),
+        (consumer, classic, ResponseError::InconsistentGroupProtocol),
+    ] {
+        eventually("a member joins", || async {
+            join(first, first).await.filter(|code| *code == 0)
+        })
+        .await;
+        assert_eq!(join(first, second).await, Some(error.code()), "{second} after {first}");
+    }
 }

@@ -42,8 +42,7 @@ fn first_turns_and_other_clusters_get_none_of_it() {
         }
         let (embedded, _) = clean(30, "", seed);
         assert!(embedded.turns.iter().all(is_plain), "seed {seed}");
-        // This needs only the protocol.
-        assert!(embedded.turns.iter().any(|turn| turn.drawn.contains_key("mixed_protocols")));
+        assert!(embedded.turns.iter().all(|turn| !turn.drawn.contains_key("mixed_protocols")));
         assert!(scorecard(embedded).rows.iter().all(|row| row.promise != Promise::TieredStorage));
     }
 }
