@@ -405,7 +405,7 @@ impl Audit {
         self.outcomes().any(|(turn, one)| {
             // Runs without a late EndTxn may still keep it.
             let is_withdrawn = matches!(one.promises[promise], PromiseResult::NotPromised { .. })
-                && turn.strikes.iter().all(|(_, strike)| strike.action != FaultType::LateRequest);
+                && turn.strikes.iter().all(|(_, strike)| !strike.delays_end_txn());
             one.broken.contains_key(&promise) || (is_withdrawn && turn.tries(promise))
         }) || row::undermined_by(self, promise).is_some()
             || self.lack_for(promise).is_some()

@@ -71,7 +71,7 @@ pub struct Effort {
     pub runs: u64,
     /// Witnessed faults.
     pub faults: u64,
-    /// Those of them that fired on an event or hit a request.
+    /// The witnessed faults that fired on an event or hit a request.
     pub aimed: u64,
     /// Acknowledged records.
     pub records: u64,

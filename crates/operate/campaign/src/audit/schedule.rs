@@ -311,7 +311,10 @@ impl Layout {
         }
         // One that meets a dead broker may hit nothing, so those that are needed come twice.
         let mut needed = first.repeat(2).into_iter();
-        while let Some(strike) = needed.next().or_else(|| swarm.of_requests(part.workload, rng)) {
+        let spares_ends = Threat::are_hidden_by_late_end(swarm.audit, part.workload);
+        while let Some(strike) =
+            needed.next().or_else(|| swarm.of_requests(part.workload, spares_ends, rng))
+        {
             let pick = if strike.action.is_drawn(When::OfLibrary) { rng.random() } else { 0 };
             let Some(end) = self.add(owner, strike, strike.faults(at_ms, self.pace, 0, pick))
             else {

@@ -42,7 +42,7 @@ pub struct Scorecard {
     pub seed: u64,
     /// Invalid if a promise was broken, else unknown if one was not tested or none was kept.
     pub verdict: Verdict,
-    /// The same for a reader, such as `valid, with loss`.
+    /// The verdict for a reader, such as `valid, with loss`.
     pub verdict_in_words: String,
     /// The verdict if violations that match published bugs are accepted.
     pub verdict_without_published: Verdict,

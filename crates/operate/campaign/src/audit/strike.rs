@@ -119,6 +119,12 @@ impl Strike {
         Strike { api: Some(api), brief: true, ..Strike::plain(kind, Target::All) }
     }
 
+    /// Whether it can make an EndTxn arrive after its retry.
+    pub(super) fn delays_end_txn(self) -> bool {
+        let delays = self.action == FaultType::LateRequest || self.action == FaultType::HoldRequest;
+        delays && self.api == Some(ApiKey::EndTxn)
+    }
+
     /// What the nemesis does for it.
     pub(super) fn actions(self) -> impl Iterator<Item = Action> {
         self.state.cause().map(|(action, _)| action).into_iter().chain([self.action])

@@ -68,8 +68,13 @@ impl Swarm<'_> {
         self.on.choose_weighted(rng, weight).ok().copied()
     }
 
-    /// A fault of this workload's requests.
-    pub(super) fn of_requests(&self, workload: Workload, rng: &mut impl RngExt) -> Option<Strike> {
+    /// A fault of this workload's requests. It does not delay an EndTxn if the run `spares_ends`.
+    pub(super) fn of_requests(
+        &self,
+        workload: Workload,
+        spares_ends: bool,
+        rng: &mut impl RngExt,
+    ) -> Option<Strike> {
         self.drawn(rng, |rng| {
             let action = self.action(true, rng)?;
             let more = if self.audit.is_of_library() || action.is_drawn(When::OfLibrary) {
@@ -85,6 +90,7 @@ impl Swarm<'_> {
             let brief = !is_held || rng.random_ratio(2, 3);
             (action.may_aim_at(api) && self.audit.library_sends(workload, api))
                 .then(|| Strike { brief, ..Strike::of_requests(kind, api) })
+                .filter(|strike| !(spares_ends && strike.delays_end_txn()))
         })
     }
 

@@ -187,6 +187,24 @@ impl Threat {
         all
     }
 
+    /// Whether a late EndTxn has withdrawn a promise of this workload, and other threats to it are left. Only a run without one can
+    /// show that the promise holds under those.
+    pub(super) fn are_hidden_by_late_end(audit: &Audit, workload: Workload) -> bool {
+        let mut open =
+            audit.promises().filter(|one| workload.tries(*one) && !audit.is_settled(*one));
+        open.any(|promise| {
+            let is_withdrawn = |(_, one): (_, &Outcome)| {
+                let is_unpromised =
+                    matches!(one.promises[promise], PromiseResult::NotPromised { .. });
+                is_unpromised && Threat::LATE_END.came_in(one)
+            };
+            let is_left =
+                |threat: Threat| audit.outcomes().all(|(_, one)| !threat.is_done_in(one, promise));
+            audit.outcomes().any(is_withdrawn)
+                && Threat::to(promise, audit).into_iter().any(is_left)
+        })
+    }
+
     /// The strike that brings it about, unless any kill does, or none is needed.
     pub(super) fn strike(self) -> Option<Strike> {
         Some(match self {

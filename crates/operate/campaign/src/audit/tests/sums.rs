@@ -46,6 +46,21 @@ fn it_held_only_under_the_faults_of_runs_that_kept_it() {
 }
 
 #[test]
+fn transactions_get_runs_without_a_late_end_txn_if_that_withdraws_their_promises() {
+    let promises = [Promise::AtomicTransactions, Promise::Isolation, Promise::ExactlyOnce];
+    let show = |_, outcome: &mut Outcome| {
+        if outcome.struck.iter().any(|strike| strike.delays_end_txn()) {
+            let withdrawn = not_promised("the old protocol", Damage::default());
+            promises.iter().for_each(|promise| set(outcome, *promise, &withdrawn));
+        }
+    };
+    for seed in 1..4 {
+        let card = scorecard(played("", seed, &survey(), show).0);
+        assert_eq!(promises.map(|one| standing(&card, one)), [Standing::Kept; 3], "seed {seed}");
+    }
+}
+
+#[test]
 fn a_run_that_was_allowed_to_lose_records_shows_in_the_row_and_in_the_verdict() {
     let lossy = not_promised("acks=1", Damage { lost: 81, ..Damage::default() });
     let show = |workload, outcome: &mut Outcome| {
