@@ -30,7 +30,7 @@ use perjury_checker::Verdict;
 use perjury_checker::ledger::Fates;
 use perjury_history::Header;
 use perjury_privacy::Filter;
-use perjury_render::{Origin, junit_of_all};
+use perjury_render::{Origin, RunResult, junit_of_all};
 use perjury_run::{Clusters, warnings};
 use perjury_store::{Index, Run, Store};
 use serde_json::{Value, json};
@@ -299,16 +299,24 @@ fn show(campaigns: &CampaignStore, id: &str, form: Option<Form>) -> Result<()> {
 
 pub(super) fn junit(store: &Store, campaign: &Campaign) -> String {
     let lacking = campaign.missing_shards().or(campaign.problem.clone());
-    let lacking = lacking.map(|why| (None, Origin { suite: Some(why), ..Origin::default() }));
+    let lacking = lacking
+        .map(|why| (RunResult::Unreported, Origin { suite: Some(why), ..Origin::default() }));
     let runs = campaign.runs.iter().map(|run| {
         let mut origin =
             Origin { suite: Some(run.summary.clone()), run: run.run.clone(), ..Origin::default() };
-        let export = stored(store, run).and_then(|Run { report, header, plan, .. }| {
-            let filter = Filter::of(&header.unwrap_or_default(), &plan.unwrap_or_default());
-            origin.suite = Some(filter.text(&run.summary).into());
-            Some(filter.export(&serde_json::from_value(report?).ok()?, &Header::default()))
-        });
-        (export, origin)
+        let result =
+            stored(store, run).and_then(|Run { report, header, plan, summary, .. }| {
+                let filter = Filter::of(&header.unwrap_or_default(), &plan.unwrap_or_default());
+                origin.suite = Some(filter.text(&run.summary).into());
+                if summary.only_stand_in_failed() {
+                    let why = "Only Perjury's own librdkafka broke a promise, and not the library.";
+                    return Some(RunResult::Inconclusive(why));
+                }
+                let export =
+                    filter.export(&serde_json::from_value(report?).ok()?, &Header::default());
+                Some(RunResult::Checked(Box::new(export)))
+            });
+        (result.unwrap_or(RunResult::Unreported), origin)
     });
     junit_of_all(runs.chain(lacking))
 }

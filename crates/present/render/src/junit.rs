@@ -23,13 +23,30 @@ pub(crate) fn junit(report: &Report, origin: &Origin) -> String {
     document(|out| suite(out, report, origin))
 }
 
-/// One suite for each run. A run without a report is an error.
-pub fn junit_of_all<'r>(runs: impl Iterator<Item = (Option<crate::Export<'r>>, Origin)>) -> String {
+/// What one run of a campaign adds to its document.
+#[derive(Debug)]
+pub enum RunResult<'r> {
+    /// Its report.
+    Checked(Box<crate::Export<'r>>),
+    /// It says nothing about what was tested, for the reason in this sentence.
+    Inconclusive(&'static str),
+    /// It has no report, which is an error.
+    Unreported,
+}
+
+/// One suite for each run.
+pub fn junit_of_all<'r>(runs: impl Iterator<Item = (RunResult<'r>, Origin)>) -> String {
     let suites = |out: &mut Writer| {
-        for (export, origin) in runs {
-            match export {
-                Some(export) => suite(out, &export.report, &origin)?,
-                None => unreported(out, &origin)?,
+        for (result, origin) in runs {
+            match result {
+                RunResult::Checked(export) => suite(out, &export.report, &origin)?,
+                RunResult::Inconclusive(why) => {
+                    single_case(out, &origin, "skipped", &|out| skipped(out, why))?;
+                }
+                RunResult::Unreported => single_case(out, &origin, "errors", &|out| {
+                    let error = element(out, "error", &[("message", "the run has no report")]);
+                    error.write_empty().map(drop)
+                })?,
             }
         }
         Ok(())
@@ -37,15 +54,18 @@ pub fn junit_of_all<'r>(runs: impl Iterator<Item = (Option<crate::Export<'r>>, O
     document(|out| element(out, "testsuites", &[]).write_inner_content(suites).map(drop))
 }
 
-fn unreported(out: &mut Writer, origin: &Origin) -> io::Result<()> {
-    let error = |out: &mut Writer| {
-        element(out, "error", &[("message", "the run has no report")]).write_empty().map(drop)
-    };
+/// A suite with only the case `coverage`, which counts among its `counted` cases.
+fn single_case(
+    out: &mut Writer,
+    origin: &Origin,
+    counted: &str,
+    content: &dyn Fn(&mut Writer) -> io::Result<()>,
+) -> io::Result<()> {
     let case = |out: &mut Writer| {
-        element(out, "testcase", &[("name", "coverage")]).write_inner_content(error).map(drop)
+        element(out, "testcase", &[("name", "coverage")]).write_inner_content(content).map(drop)
     };
     let attributes =
-        [("name", origin.suite.as_deref().unwrap_or("perjury")), ("tests", "1"), ("errors", "1")];
+        [("name", origin.suite.as_deref().unwrap_or("perjury")), ("tests", "1"), (counted, "1")];
     element(out, "testsuite", &attributes).write_inner_content(case).map(drop)
 }
 

@@ -29,7 +29,7 @@ pub mod view;
 pub use explain::explain;
 pub use export::Export;
 pub use inert::inert;
-pub use junit::junit_of_all;
+pub use junit::{RunResult, junit_of_all};
 pub use kcat::kcat;
 pub use origin::Origin;
 pub use subject::signature;
