@@ -25,9 +25,8 @@ pub use entry::{
 pub use expected::{Counts, Expected};
 pub use outcome::{Harm, Outcome};
 pub use point::{Action, Failure, NoPoint, Point, When};
-pub use report::{check, damage_of_application};
+pub use report::{check, damage_of_application, rows_showing};
 pub use sides::{check_sides, damage_of_sides};
-pub use sweep::rows_of;
 pub use table::{Moments, Row, TABLE};
 pub use trial::{Exchange, Trial};
 pub use wire::{commits_ahead, suspicions};

@@ -81,17 +81,12 @@ impl Sweep {
         let all: Vec<&Trial> = self.trials.values().filter(|trial| trial.point.is_none()).collect();
         all[all.len().saturating_sub(2)..].to_vec()
     }
-}
 
-/// The rows that the verdict of one trial rests on: its own, and those of the rehearsals. `None` for the history of a cluster.
-pub fn rows_of(history: &History, trial: u64) -> Option<Vec<usize>> {
-    Application::of(&history.header)?;
-    let sweep = Sweep::read(history);
-    let rehearsals = sweep.rehearsals();
-    let is_kept = |n: u32| u64::from(n) == trial || rehearsals.iter().any(|one| one.number == n);
-    Some(
-        (0..history.len())
-            .filter(|row| number(history, *row, "trial").is_some_and(is_kept))
-            .collect(),
-    )
+    /// The rows that the verdict of one trial rests on: its own, and those of the rehearsals.
+    pub(crate) fn rows_of(&self, history: &History, trial: u32) -> Vec<usize> {
+        let rehearsals = self.rehearsals();
+        let is_kept = |n: u32| n == trial || rehearsals.iter().any(|one| one.number == n);
+        let is_own = |row: &usize| number(history, *row, "trial").is_some_and(is_kept);
+        (0..history.len()).filter(is_own).collect()
+    }
 }

@@ -518,7 +518,7 @@ fn first_promise(ctx: &Context<'_>, record: &Record<'_>, writer: &LeaderEpoch) -
     {
         link.text += &format!(
             " The client saw the answer {} after the kill.",
-            words::duration(seen - killed)
+            words::duration(seen.saturating_sub(killed))
         );
         link.time = Some(killed - 1);
     }

@@ -75,7 +75,7 @@ pub(crate) fn prove(ctx: &Context<'_>) -> Option<Proof> {
     let is_new = |Passed { sent, poll, .. }| {
         let asked = ctx.invoked(poll).and_then(|row| ctx.history.time(row));
         let times = asked.zip(ctx.history.time(sent));
-        times.is_some_and(|(asked, written)| asked - written <= WAITED_NS)
+        times.is_some_and(|(asked, written)| asked.saturating_sub(written) <= WAITED_NS)
     };
     let (scatter, old) = (scatter(ctx), passed_over(ctx, is_old));
     if old.is_some() {

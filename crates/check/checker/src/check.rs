@@ -132,18 +132,27 @@ fn of_effects(history: &History, options: &Options) -> Option<Report> {
         report.findings = conclusion::unexamined(&report);
         Some(report)
     };
-    let sequences = || {
-        perjury_sequences::check(
-            history,
-            &options.rules,
-            System { kafka: rows::kafka_version(&history.header), ..System::default() },
-        )
-    };
+    let sequences = || perjury_sequences::check(history, &options.rules, system(history));
     let report = perjury_app_checker::check(history, &options.rules, max)
         .or_else(sides)
         .or_else(sequences)?;
     let contract = ContractReport { options: options.words(), ..report.contract.clone() };
     Some(Report { contract, files: FileAccount::all(&history.header), ..report })
+}
+
+/// The rows that prove an anomaly of an application or of sequences of requests. A trial proves something only as a whole, and a sequence
+/// was shrunk when it was recorded.
+pub(crate) fn rows_showing(
+    history: &History,
+    options: &Options,
+    anomaly: &str,
+) -> Option<Vec<usize>> {
+    perjury_app_checker::rows_showing(history, &options.rules, anomaly)
+        .or_else(|| perjury_sequences::rows_showing(history, system(history), anomaly))
+}
+
+fn system(history: &History) -> System<'_> {
+    System { kafka: rows::kafka_version(&history.header), ..System::default() }
 }
 
 #[cfg(test)]

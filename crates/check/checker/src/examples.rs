@@ -72,7 +72,7 @@ fn completed(ctx: &Context<'_>, judged: &Judged<'_>, one: &Listed, mut text: Str
     let (case, ruling) = (judged.cases.get(one.number), judged.ruling(one.number));
     let event = judged.excusing_event(one.number);
     if let Some(why) =
-        event.and_then(|event| ctx.excused_by(event, case.scope(ctx, judged.rule.faults_since)))
+        event.and_then(|event| ctx.excused_by(event, case.scope(ctx, judged.rule.rests_on)))
     {
         text += &format!(" {why}");
     }

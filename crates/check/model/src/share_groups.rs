@@ -98,7 +98,7 @@ pub struct LogEnd {
 }
 
 impl LogEnd {
-    /// That of a topic-partition whose final read was completed.
+    /// The end of a topic-partition whose final read was completed.
     pub fn of(ctx: &Logs<'_>, id: KeyId) -> Option<LogEnd> {
         let read = ctx.around.final_read.as_ref().filter(|read| read.completed)?;
         let (table, before) = (ctx.index.key(id), *read.targets.get(&ctx.key(id))?);

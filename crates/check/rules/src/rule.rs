@@ -2,7 +2,7 @@
 
 use crate::case::{Case, Cases, Damage};
 use crate::context::Context;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_model::rows::Recording;
 use perjury_model::values::Claim;
@@ -19,8 +19,8 @@ pub struct Rule {
     pub premises: &'static [Premise],
     /// Whose order its cases rest on.
     pub clock: Clock,
-    /// From when on a fault can reach a case.
-    pub faults_since: Since,
+    /// The logs in which a fault can reach a case, and from when on.
+    pub rests_on: Basis,
     /// Whether a history of this kind can show the anomaly at all.
     pub applies_to: fn(&Recording<'_>) -> bool,
     /// Whether the specification can clear a case.
@@ -36,9 +36,9 @@ pub struct Rule {
 pub enum Clock {
     /// Nobody's: polls and offsets prove it by themselves.
     None,
-    /// That of its operations.
+    /// The order of its operations.
     Operations,
-    /// That of its operations and of these rows.
+    /// The order of its operations and of these rows.
     With(fn(&Context<'_>, &Case<'_>) -> Vec<usize>),
 }
 
@@ -58,9 +58,9 @@ pub enum Confirmation {
 pub enum Definite {
     /// Nobody denies this claim, and the window has not lost it.
     Keeps(Claim),
-    /// The same, and the history has it.
+    /// The window keeps this claim, and the history has it.
     Has(Claim),
-    /// The same, and it is stated: one that only follows from the format gives way to a later row.
+    /// The window keeps this claim, and it is stated: one that only follows from the format gives way to a later row.
     States(Claim),
     /// The window has every send from its invocation on.
     AllSends,

@@ -20,7 +20,7 @@ pub use answer::{Answer, Committed, Content, Failure, StoredRecord};
 pub use departure::{Departure, Expected, Mismatch, Rule};
 pub use generator::{Generator, full_reads};
 pub use model::{Model, Place};
-pub use report::{check, rows_of};
+pub use report::{check, rows_showing};
 pub use rows::{NOTE_FUNCTION, STEP_FUNCTION};
 pub use rows::{Note, Purpose, is_of_sequences};
 pub use shrinking::{Edit, STAGES, Trigger, edited, edits};

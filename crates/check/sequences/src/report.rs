@@ -427,11 +427,13 @@ pub fn check(history: &History, rules: &Rules, system: System<'_>) -> Option<Rep
     Some(report)
 }
 
-/// The rows that prove the failure of one confirming sequence.
+/// The rows of the sequence that proves the worst defect with this anomaly; `None` for any other history.
 #[must_use]
-pub fn rows_of(history: &History, sequence: u64) -> Option<Vec<usize>> {
+pub fn rows_showing(history: &History, system: System<'_>, anomaly: &str) -> Option<Vec<usize>> {
     let recording = is_of_sequences(&history.header).then(|| Recording::read(history))?;
-    let own = recording.sequences.get(&u32::try_from(sequence).ok()?)?;
+    let mut defects = defects(&recording, system).into_iter();
+    let own =
+        &recording.sequences[&defects.find(|one| one.mismatch.anomaly.name == anomaly)?.number];
     Some(
         [recording.space_row?, own.row?]
             .into_iter()

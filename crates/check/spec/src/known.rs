@@ -73,7 +73,7 @@ impl<T> InProgress<T> {
         self.0.entry(Row::BITS - rows.len().leading_zeros()).or_default().push((rows, one));
     }
 
-    /// Those that are in progress in this row.
+    /// The items that are in progress in this row.
     pub(crate) fn at(&self, row: Row) -> impl Iterator<Item = &T> {
         self.0.iter().flat_map(move |(&bits, all)| {
             let begun = &all[..all.partition_point(|(rows, _)| rows.start <= row)];

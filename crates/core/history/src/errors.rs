@@ -281,12 +281,6 @@ impl OpError {
         matches!(self.meaning(), Unsent | Unacceptable)
     }
 
-    /// Whether the error describes only the last attempt of a producer that retries.
-    #[must_use]
-    pub fn is_retried(&self) -> bool {
-        self.meaning() == LastAttempt
-    }
-
     /// Whether the error may apply to only one of the partitions of a commit.
     #[must_use]
     pub fn is_of_a_partition(&self) -> bool {
@@ -307,12 +301,6 @@ impl OpError {
 
     fn concerns(&self, wanted: Scope) -> bool {
         Words::of(self.name()).named().is_some_and(|(_, scope)| scope == wanted)
-    }
-
-    /// Whether a poll failed on a record that it could not deserialize. Clients that are built on librdkafka continue after it.
-    #[must_use]
-    pub fn takes_a_record(&self) -> bool {
-        self.meaning() == TakesRecord
     }
 
     /// Whether the error leaves it unknown if a transaction committed. A client that retries a commit after a lost response may find that

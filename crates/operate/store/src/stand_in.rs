@@ -17,7 +17,7 @@ pub struct StandIn {
 }
 
 impl StandIn {
-    /// That of the history with this header; none unless it tested another library.
+    /// The stand-in client of the history with this header; none unless it tested another library.
     #[must_use]
     pub fn of(header: &Value) -> Option<StandIn> {
         let plan = &header["plan"];

@@ -221,7 +221,7 @@ pub struct RunSummary {
     pub status: RunStatus,
     /// `valid`, `invalid` or `unknown`; absent without a report.
     pub verdict: Option<String>,
-    /// The same for a reader, such as `valid, with loss`.
+    /// The verdict for a reader, such as `valid, with loss`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict_in_words: Option<String>,
     /// The result of each promise, without those that nothing in the run could have broken. In a run of a client library, these are

@@ -53,6 +53,12 @@ struct Shown<'t> {
     points: usize,
 }
 
+/// The number of the trial by which the report tells of an anomaly.
+pub(super) fn trial_showing(facts: &Facts<'_>, anomaly: &str) -> Option<u32> {
+    let harm = Harm::ALL.into_iter().find(|harm| harm.words().entry.name == anomaly)?;
+    Some(Shown::of(harm, facts, 1)?.told.one.trial.number)
+}
+
 pub(super) fn tell(facts: &Facts<'_>, examples_max: usize, report: &mut Report) {
     let mut shown = Vec::new();
     for harm in Harm::ALL.into_iter().filter(|harm| facts.can_show(*harm)) {

@@ -69,6 +69,14 @@ pub fn check(history: &History, rules: &Rules, examples_max: usize) -> Option<Re
     Some(report)
 }
 
+/// The rows of the trial by which the report tells of an anomaly, and of the rehearsals; `None` for any other history.
+pub fn rows_showing(history: &History, rules: &Rules, anomaly: &str) -> Option<Vec<usize>> {
+    let (app, sweep) = (Application::of(&history.header)?, Sweep::read(history));
+    let expected = sweep.expected(&app).ok()?;
+    let trial = damage::trial_showing(&Facts::new(&app, &expected, &sweep, rules), anomaly)?;
+    Some(sweep.rows_of(history, trial))
+}
+
 /// The records that an application lost or repeated in each trial; `None` for any other history.
 pub fn damage_of_application(history: &History, rules: &Rules) -> Option<Vec<DamagedRecord>> {
     let (app, sweep) = (Application::of(&history.header)?, Sweep::read(history));

@@ -43,25 +43,29 @@ pub(super) struct Case {
     observed: Observed,
 }
 
+/// The name of the wanted anomaly, else of the worst violation. The report has it.
+pub(super) fn name(report: &Report, wanted: Option<&str>) -> Result<String, ShrinkError> {
+    let worst = || report.worst().filter(|(_, a)| a.judgement == Judgement::Violation);
+    let name =
+        wanted.or_else(|| Some(worst()?.0)).ok_or(ShrinkError::NotInvalid(report.verdict))?;
+    match report.anomalies.contains_key(name) {
+        true => Ok(name.to_owned()),
+        false => {
+            let found = report.anomalies.keys().cloned().collect();
+            Err(ShrinkError::NotFound { wanted: name.to_owned(), found })
+        }
+    }
+}
+
 impl Case {
-    /// The most informative case of the anomaly of this name, else of the worst violation.
+    /// The most informative case of one of the report's anomalies.
     pub(super) fn of(
         history: &History,
         report: &Report,
         options: &Options,
-        wanted: Option<&str>,
+        name: &str,
     ) -> Result<Self, ShrinkError> {
-        let name = match wanted {
-            Some(name) => name.to_owned(),
-            None => {
-                let worst = report.worst().filter(|(_, a)| a.judgement == Judgement::Violation);
-                worst.ok_or(ShrinkError::NotInvalid(report.verdict))?.0.to_owned()
-            }
-        };
-        let Some(anomaly) = report.anomalies.get(&name) else {
-            let found = report.anomalies.keys().cloned().collect();
-            return Err(ShrinkError::NotFound { wanted: name, found });
-        };
+        let (anomaly, name) = (&report.anomalies[name], name.to_owned());
         let listed = match report.ledger.is_some() && report.model == Model::Kafka.as_str() {
             true => checked(history, options).cases(&name),
             false => listed::of_other_checker(report, &name),

@@ -28,6 +28,7 @@ mod case;
 mod minimise;
 mod parts;
 
+use crate::check::rows_showing;
 use crate::options::Options;
 use crate::report::{Report, Verdict};
 use case::Case;
@@ -115,25 +116,27 @@ pub fn shrink(
     anomaly: Option<&str>,
     go_on: &mut dyn FnMut(Progress) -> bool,
 ) -> Result<Shrunk, ShrinkError> {
-    let case = Case::of(history, report, options, anomaly)?;
-    let mut search = Search::new(history, options, &case, go_on);
-    // A trial of an application proves something only as a whole, and beside its rehearsals.
-    let example = report.anomalies.get(&case.name).and_then(|anomaly| anomaly.examples.first());
-    let trial = example.and_then(|example| example.more.get("trial")?.as_u64());
-    let cut = trial.and_then(|trial| perjury_app_checker::rows_of(history, trial));
-    // A sequence of requests was shrunk when it was recorded.
-    let sequence = example.and_then(|example| example.more.get("sequence")?.as_u64());
-    let cut = cut.or_else(|| perjury_sequences::rows_of(history, sequence?));
-    let is_cut = cut.is_some();
-    let rows = cut.unwrap_or_else(|| search.run());
-    let (checks, minimal) = (search.checks, !is_cut && !search.is_stopped && !case.needs_earlier);
-    let events = search.into_events(&rows);
-    let mut small = build(header(history, report, &case.name, &rows, minimal), &events);
+    let anomaly = case::name(report, anomaly)?;
+    let (rows, events, checks, minimal) = match rows_showing(history, options, &anomaly) {
+        Some(rows) => {
+            let events = rows.iter().map(|row| history.event(*row)).collect();
+            (rows, events, 0, false)
+        }
+        None => {
+            let case = Case::of(history, report, options, &anomaly)?;
+            let mut search = Search::new(history, options, &case, go_on);
+            let rows = search.run();
+            let (checks, minimal) = (search.checks, !search.is_stopped && !case.needs_earlier);
+            let events = search.into_events(&rows);
+            (rows, events, checks, minimal)
+        }
+    };
+    let mut small = build(header(history, report, &anomaly, &rows, minimal), &events);
     small.torn = false;
     Ok(Shrunk {
         operations: small.operations(),
         history: small,
-        anomaly: case.name,
+        anomaly,
         rows: rows.iter().map(|row| *row as u64).collect(),
         checks,
         minimal,

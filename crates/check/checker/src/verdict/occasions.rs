@@ -21,7 +21,7 @@ pub(super) fn count(ctx: &Context<'_>, report: &Report, promise: Promise) -> u64
         Promise::NoDuplicates => disturbed_sends(ctx),
         Promise::AtomicTransactions => whole_transactions(ctx),
         Promise::Isolation => passed_aborts(ctx),
-        Promise::Fencing => zombie_write::attempts(ctx).len(),
+        Promise::Fencing => zombie_write::occasions(ctx),
         Promise::GroupOwnership => ctx.observed().ownership.handovers(),
         Promise::CommittedOffsets => used_commits(ctx),
         Promise::Compaction => last_values(ctx),

@@ -11,7 +11,7 @@ use crate::options::Budgets;
 use crate::phrases::configuration;
 use crate::report::{Judgement, Report};
 use perjury_history::recovery::Task;
-use perjury_history::{Claim, IsolationLevel};
+use perjury_history::{Claim, FaultType, IsolationLevel};
 use perjury_model::excuses::excuse::Need;
 use perjury_report::harm;
 use perjury_report::promise::{Breach, Damage, Lack, Promise, PromiseResult, Results};
@@ -92,8 +92,12 @@ fn further_setting(ctx: &Context<'_>, promise: Promise, has_cases: bool) -> Opti
     }
 }
 
+/// A request that is only held back stays ahead of its producer's next ones, unless the producer gives up its connection.
 fn has_late_ends(ctx: &Context<'_>) -> bool {
-    ctx.cluster.faults.delaying("EndTxn").next().is_some()
+    let mut delays = ctx.cluster.faults.delaying("EndTxn").peekable();
+    delays.peek().is_some()
+        && (delays.any(|fault| fault.f == FaultType::LateRequest.as_str())
+            || ctx.transactions().have_met_late_request(ctx.cluster))
 }
 
 /// The cases of a promise's anomalies that do harm and are no violations.

@@ -207,10 +207,10 @@ fn an_open_case_leaves_its_promise_untested() {
 
 #[test]
 fn a_late_end_txn_tests_atomicity_only_with_kip_890_and_inside_a_later_transaction() {
-    let atomicity = |version: i16, arrived_ms: i64| {
+    let under = |f: &str, version: i16, arrived_ms: i64| {
         let fault = |phase: &str| {
             let value = json!({"fault": 0, "phase": phase, "nodes": [1], "witnessed": true});
-            json!({"process": "nemesis", "type": "info", "f": "late-request", "api": "EndTxn", "value": value})
+            json!({"process": "nemesis", "type": "info", "f": f, "api": "EndTxn", "value": value})
         };
         let request = json!({"process": 0, "committed": true, "sent": 25_000_000, "arrived": arrived_ms * 1_000_000});
         let seen = json!({"what": "late-ends", "requests": [request], "version": version});
@@ -230,6 +230,9 @@ fn a_late_end_txn_tests_atomicity_only_with_kip_890_and_inside_a_later_transacti
         let result = &report.promises[Promise::AtomicTransactions];
         format!("{}: {}", result.word(), result.grounds())
     };
+    let atomicity = |version, arrived_ms| under("late-request", version, arrived_ms);
+    assert!(under("hold-request", 3, 45).starts_with("kept"));
+    assert!(under("hold-request", 3, 55).starts_with("not promised"));
     assert_eq!(atomicity(3, 55), "not promised: With a late EndTxn without KIP-890.");
     assert_eq!(
         atomicity(5, 45),

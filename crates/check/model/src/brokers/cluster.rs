@@ -50,7 +50,7 @@ impl Cluster {
         if !exposed.is_recorded(since) {
             return self.failover(partition, period);
         }
-        exposed.former_leader(request, epoch).or_else(|| self.opaque_fault(period))
+        exposed.former_leader(since, request, epoch).or_else(|| self.opaque_fault(period))
     }
 
     /// The event through which a partition's leader, a follower, or a coordinator of its transactions and groups may have failed in a period.

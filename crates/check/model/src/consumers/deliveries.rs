@@ -127,7 +127,7 @@ impl Deliveries {
                 }
                 _ => continue,
             }
-            if history.kind(row) == Kind::Info || unsettles(history.op(row), history.error(row)) {
+            if history.kind(row) == Kind::Info || unsettles(history.op(row), history.meaning(row)) {
                 all.doubtful.insert(process);
             }
             if history.kind(row) != Kind::Ok {

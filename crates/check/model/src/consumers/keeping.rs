@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 pub(crate) enum Removed {
     /// The offsets of this group, or of one that is not named.
     Group(Option<String>),
-    /// Those of any group: what a group without a name may be.
+    /// The offsets of any group, since a group without a name may be any.
     SomeGroup,
     /// This topic, or one that is not named.
     Topic(Option<String>),

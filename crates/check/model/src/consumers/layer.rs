@@ -57,7 +57,7 @@ struct Given {
     by_key: BTreeMap<String, Vec<usize>>,
 }
 
-/// Those of some ascending rows that lie in a range.
+/// The part of some ascending rows that lies in a range.
 pub fn rows_in(rows: &[usize], range: Range<usize>) -> &[usize] {
     let before = &rows[..rows.partition_point(|row| *row < range.end)];
     &before[before.partition_point(|row| *row < range.start)..]

@@ -1,5 +1,6 @@
 //! The consumers: their groups, assignments, commits and positions.
 
+pub mod after_seeks;
 pub mod assignments;
 pub mod commits;
 pub mod deliveries;

@@ -46,6 +46,8 @@ pub(super) struct Consumers<'c> {
     groups: Groups<'c>,
     /// After which offset the final read has received nothing.
     pub(super) read_to: FxHashMap<KeyId, i64>,
+    /// The records of one poll in one topic-partition. It is kept for its memory.
+    records: Vec<Record>,
 }
 
 /// One operation of a client, while it is written.
@@ -60,8 +62,8 @@ struct Turn<'t, 'c> {
 impl<'c> Consumers<'c> {
     /// A process may name its group only when it first commits.
     pub(super) fn new(ctx: &'c Logs<'c>) -> Self {
-        let (numbers, clients, read_to) = Default::default();
-        let mut all = Consumers { numbers, clients, groups: Groups::new(ctx), read_to };
+        let (numbers, clients, read_to, records) = Default::default();
+        let mut all = Consumers { numbers, clients, groups: Groups::new(ctx), read_to, records };
         for row in ctx.history.rows_that_may_say(Field::Group) {
             if let Some(group) = ctx.history.group(row) {
                 all.number(ctx.history.process(row), &group);
@@ -110,7 +112,7 @@ impl<'c> Consumers<'c> {
         let (consumer, before) = (client.consumer(traces, row), client.met.replace(row));
         let mut turn = Turn { traces, groups, client, row, consumer };
         turn.begin(before);
-        turn.poll(before, &mut self.read_to);
+        turn.poll(before, &mut self.read_to, &mut self.records);
         turn.end();
         turn.commit();
     }
@@ -317,7 +319,12 @@ impl Turn<'_, '_> {
     }
 
     /// Adds what the operation received, and what its group did since the process's operation `before`.
-    fn poll(&mut self, before: Option<usize>, read_to: &mut FxHashMap<KeyId, i64>) {
+    fn poll(
+        &mut self,
+        before: Option<usize>,
+        read_to: &mut FxHashMap<KeyId, i64>,
+        records: &mut Vec<Record>,
+    ) {
         let (ctx, row, by) = (self.traces.ctx, self.row, self.consumer);
         let (history, is_lenient) = (ctx.history, self.traces.reading == Reading::Lenient);
         // Nothing says between which responses of an operation its rebalances were.
@@ -329,6 +336,7 @@ impl Turn<'_, '_> {
         // Only a transaction can fail after its polls have been answered.
         let is_answered =
             !is_lenient || history.kind(row) == Kind::Ok || history.op(row) == Op::Txn;
+        let mut poll = None;
         for group in history.polled(row).filter(|group| is_answered && !group.is_empty()) {
             let Some(visit) = self.client.visits.enter(self.traces, group.key) else { continue };
             visit.has_received = true;
@@ -336,7 +344,8 @@ impl Turn<'_, '_> {
                 offset: offset.unwrap_or(-1),
                 value: value.0,
             };
-            let records = Vec::from_iter(group.iter().map(record));
+            records.clear();
+            records.extend(group.iter().map(record));
             if records.iter().any(|record| record.offset < 0) {
                 self.traces.give_up(group.key);
                 continue;
@@ -345,10 +354,15 @@ impl Turn<'_, '_> {
                 read_to.insert(group.key, last.offset);
             }
             if let Some((_, all)) = shaken.get_mut(&group.key) {
-                all.extend(records);
-            } else {
-                let poll = self.traces.operation(row, Request::Poll(by, Vec::new(), records));
-                self.traces.push(group.key, poll);
+                all.append(records);
+                continue;
+            }
+            let new = || self.traces.operation(row, Request::Delete(None));
+            let poll = poll.get_or_insert_with(new);
+            poll.request = Request::Poll(by, Vec::new(), std::mem::take(records));
+            self.traces.push(group.key, poll);
+            if let Request::Poll(_, _, used) = &mut poll.request {
+                std::mem::swap(records, used);
             }
         }
         if shaken.is_empty() && !is_wide {
@@ -363,7 +377,7 @@ impl Turn<'_, '_> {
             self.client.visits.enter(self.traces, id);
             let mut poll = rest.operation.clone();
             poll.request = Request::Poll(by, changes, records);
-            self.traces.push(id, poll);
+            self.traces.push(id, &poll);
         }
         if is_wide {
             self.everywhere(rest);
@@ -391,7 +405,7 @@ impl Turn<'_, '_> {
             _ => op == Op::Opaque,
         };
         if matches!(op, Op::Crash | Op::Restart)
-            || unsettles(op, history.error(row))
+            || unsettles(op, history.meaning(row))
             || (may_be_moved && self.traces.reading == Reading::Lenient)
         {
             self.go(Destination::Anywhere);
@@ -420,7 +434,7 @@ impl Turn<'_, '_> {
             if is_open || (may_be_stored && commit.transaction.is_none()) {
                 commit.outcome = Outcome::Unknown;
             }
-            self.traces.push(id, commit);
+            self.traces.push(id, &commit);
         }
     }
 }

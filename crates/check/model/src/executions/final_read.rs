@@ -57,8 +57,10 @@ pub(super) fn add(traces: &mut Traces<'_>, read_to: &FxHashMap<KeyId, i64>) {
         for request in [Request::Place(reader, from), Request::Position(reader, *reached)] {
             let (process, invoked, completed) = (u32::MAX - 1, read.end, Some(read.end));
             let (outcome, transaction) = (Outcome::Ok, None);
-            traces
-                .push(id, Operation { process, invoked, completed, outcome, transaction, request });
+            traces.push(
+                id,
+                &Operation { process, invoked, completed, outcome, transaction, request },
+            );
         }
     }
 }

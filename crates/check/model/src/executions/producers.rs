@@ -93,7 +93,7 @@ impl Producers {
         self.writes.sort_by_key(|(id, _)| *id);
         for share in self.writes.chunk_by(|a, b| a.0 == b.0) {
             let request = Request::Send(producer, share.iter().map(|(_, write)| *write).collect());
-            traces.push(share[0].0, traces.effect(row, request));
+            traces.push(share[0].0, &traces.effect(row, request));
         }
         self.writes.clear();
     }

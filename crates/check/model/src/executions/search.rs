@@ -142,7 +142,7 @@ impl<'a> Executions<'a> {
         found.into_iter().collect()
     }
 
-    /// Those of these topic-partitions whose obvious executions do not give all answers, with the windows in which they fail.
+    /// The topic-partitions whose obvious executions do not give all answers, with the windows in which they fail.
     fn replay(&self, keys: &[KeyId]) -> BTreeMap<KeyId, Result<Vec<Window>, Unsearched>> {
         // Only a whole trace shows whether one clock timed it.
         if self.clocks.are_several {

@@ -33,7 +33,7 @@ pub(super) enum Sink {
 }
 
 impl Sink {
-    /// Those that it keeps.
+    /// The traces that it keeps.
     pub(super) fn partitions(&mut self) -> Vec<&mut Partition> {
         match self {
             Sink::Whole(partition) => vec![partition],
@@ -140,16 +140,13 @@ pub fn outcome(ctx: &Records<'_>, row: usize) -> Outcome {
     // A recorder whose failures are definite says when a commit was invoked.
     let may_commit =
         || !history.claims.has(Claim::DefiniteFailures) || history.says_at(row, Field::CommitAt);
-    let leaves_open = |error| {
-        if promises.atomic(history.op(row)) {
-            may_commit() && (promises.leaves_open(error) || error.leaves_commit_open())
-        } else {
-            promises.leaves_open(error)
-        }
+    let leaves_open = || match promises.atomic(history.op(row)) {
+        true => may_commit() && promises.leaves_commit_open(history, row),
+        false => promises.leaves_open(history, row),
     };
     match history.kind(row) {
         Kind::Ok => Outcome::Ok,
-        Kind::Fail if !history.error(row).is_some_and(leaves_open) => Outcome::Fail,
+        Kind::Fail if !leaves_open() => Outcome::Fail,
         _ => Outcome::Unknown,
     }
 }
@@ -238,7 +235,7 @@ impl<'c> Traces<'c> {
         }
     }
 
-    pub(super) fn push(&mut self, id: KeyId, operation: Operation) {
+    pub(super) fn push(&mut self, id: KeyId, operation: &Operation) {
         let history = self.ctx.history;
         let lacks_invocation = |row: usize| {
             history.pair(row).is_none() && matches!(history.op(row), Op::Send | Op::Poll | Op::Txn)
@@ -247,9 +244,9 @@ impl<'c> Traces<'c> {
             return self.give_up(id);
         }
         match self.all[id.index()].as_mut().map(|draft| &mut draft.sink) {
-            Some(Sink::Whole(partition)) => partition.operations.push(operation),
-            Some(Sink::Replay(replay)) => replay.add(&operation),
-            Some(Sink::Windows(all)) => all.iter_mut().for_each(|window| window.add(&operation)),
+            Some(Sink::Whole(partition)) => partition.operations.push(operation.clone()),
+            Some(Sink::Replay(replay)) => replay.add(operation),
+            Some(Sink::Windows(all)) => all.iter_mut().for_each(|window| window.add(operation)),
             None => {}
         }
     }
@@ -260,7 +257,7 @@ impl<'c> Traces<'c> {
         let (process, completed, outcome) = (u32::MAX, Some(row), Outcome::Ok);
         self.push(
             id,
-            Operation { process, invoked, completed, outcome, transaction: None, request },
+            &Operation { process, invoked, completed, outcome, transaction: None, request },
         );
     }
 
@@ -271,7 +268,12 @@ impl<'c> Traces<'c> {
             let rows = (ends.invoked, ends.row);
             let leader = |figure: usize| {
                 let request = ends.request_of(figure);
-                let may_be_former = ctx.around.shows_former_leader(ctx.history, &ends.key, request);
+                let end = ctx.key_named(&ends.key).zip(ends.figures[figure]);
+                let lacking = end.and_then(|(id, end)| ctx.first_sent_from(id, end));
+                let may_be_former = ctx
+                    .around
+                    .shown_former_leader(ctx.history, &ends.key, lacking, request)
+                    .is_some();
                 if may_be_former { Leader::Any } else { Leader::Current }
             };
             let own = match ctx.promises.isolation(ctx.history, ends.row) {
@@ -310,7 +312,7 @@ impl<'c> Traces<'c> {
             let outcome = if is_done { Outcome::Ok } else { Outcome::Unknown };
             self.push(
                 id,
-                Operation {
+                &Operation {
                     process: u32::MAX,
                     invoked,
                     completed,

@@ -85,7 +85,7 @@ impl Move {
         use Destination::{Anywhere, Earlier, Later};
         let is_vague = matches!(request, Request::Place(_, Anywhere | Earlier | Later));
         let outcome = if is_vague { Outcome::Ok } else { self.operation.outcome };
-        traces.push(id, Operation { outcome, request, ..self.operation });
+        traces.push(id, &Operation { outcome, request, ..self.operation });
     }
 }
 

@@ -160,7 +160,12 @@ impl PartitionLog {
         };
         let Some(restart) = restart else {
             let was_in_sync = self.was_in_sync(new, old, successor.time)?;
-            return Some(if was_in_sync { Fate::NotReplicated } else { Fate::UncleanElection });
+            // A successor that has lost data since may have had the record.
+            let had_loss = faults.took_data(new, record.time, successor.time);
+            return match was_in_sync {
+                true => (!had_loss).then_some(Fate::NotReplicated),
+                false => Some(Fate::UncleanElection),
+            };
         };
         // The last in-sync replica leads, but it may have been a follower when the record was written.
         let before = self.epochs.iter().take_while(|one| *one != successor).last();

@@ -31,7 +31,7 @@ impl Logs<'_> {
         self.election(scope, if is_replicated { Risk::UncleanElection } else { Risk::Leader })
     }
 
-    /// The same for the elections that have this risk.
+    /// The election with this risk that may have cut a log on which a case rests.
     pub(crate) fn election(&self, scope: Scope, risk: Risk) -> Answer<Failover> {
         let is_back = self.reaches_back(scope, risk);
         let span = if is_back { self.whole_span(scope) } else { self.span(scope.rows) };
@@ -65,12 +65,19 @@ impl Logs<'_> {
         event.map(Event::Failover)
     }
 
-    /// The same, unless the history shows that there was none.
+    /// Why the answer may be that of a deposed leader, also where the history does not show its leaders.
     pub fn perhaps_deposed(&self, key: &str, since: usize, request: Request) -> Option<Event> {
+        let is_open = !self.shows_leaders(key, since) && !self.has_one_replica(key);
+        // What the answer lacks may be older than the row that shows it, and than a restart before that.
+        let restarted = || self.around.shown_former_leader(self.history, key, None, request);
+        let restarted = || restarted().filter(|_| !self.has_one_replica(key)).map(Event::Failover);
+        self.deposed(key, since, request).or_else(restarted).or(is_open.then_some(Event::Election))
+    }
+
+    /// Whether the history would show every failover of a topic-partition from this row on.
+    pub fn shows_leaders(&self, key: &str, since: usize) -> bool {
         let time = self.history.time(since);
-        let is_shown = time.is_some_and(|time| self.cluster.exposures.of(key).is_recorded(time));
-        let unshown = || (!is_shown && !self.has_one_replica(key)).then_some(Event::Election);
-        self.deposed(key, since, request).or_else(unshown)
+        time.is_some_and(|time| self.cluster.exposures.of(key).is_recorded(time))
     }
 
     /// Why the leader that answered a request may lack what its predecessor did in the row `since`: it was deposed itself, or it was
@@ -107,7 +114,7 @@ impl Logs<'_> {
         let Scope { id: Some(id), offset, reach, .. } = scope else { return false };
         let (around, key) = (self.around, self.index.key(id));
         let takes_one = match reach {
-            Reach::Record | Reach::Start => true,
+            Reach::Record | Reach::Start | Reach::Commit => true,
             // A send without an acknowledgement may get lost on its way.
             Reach::Log => self.promises.config.acks != Some(Acks::None),
             Reach::Unreplicated => false,

@@ -72,7 +72,7 @@ impl Logs<'_> {
     }
 
     /// The first row in which a record was sent that some version of a log had at this offset or beyond it.
-    pub(super) fn first_sent_from(&self, id: KeyId, offset: i64) -> Option<usize> {
+    pub(crate) fn first_sent_from(&self, id: KeyId, offset: i64) -> Option<usize> {
         let all = self.first_sends.get_or_init(|| vec![OnceLock::new(); self.index.keys_len()]);
         let key = self.index.key(id);
         let rows = all[id.index()].get_or_init(|| {
@@ -97,8 +97,7 @@ impl Logs<'_> {
     fn find_end(&self, id: KeyId) -> Option<i64> {
         let key = self.index.key(id);
         let config = &self.promises.config;
-        let leaves_open =
-            |row| self.history.error(row).is_some_and(|error| self.promises.leaves_open(error));
+        let leaves_open = |row| self.promises.leaves_open(self.history, row);
         let is_open = |slot: Slot| {
             let has_failed =
                 key.was_sent(slot, Kind::Fail) && !key.writer(slot).is_some_and(leaves_open);

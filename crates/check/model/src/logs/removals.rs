@@ -8,7 +8,7 @@
 use crate::points::{Points, by_name, figure};
 use crate::records::{Records, Slot};
 use crate::rows::{Deletion, Op, RecordKey};
-use perjury_history::{KeyId, Kind, MopRef, OpError};
+use perjury_history::{KeyId, Kind, MopRef};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 
@@ -202,10 +202,9 @@ impl Removals {
 
 /// Whether the operation that ends in this row is a transaction that certainly did not commit.
 pub fn is_aborted(ctx: &Records<'_>, row: usize) -> bool {
-    let is_open = |error: &OpError| ctx.promises.leaves_open(error) || error.leaves_commit_open();
     ctx.history.kind(row) == Kind::Fail
         && ctx.promises.atomic(ctx.history.op(row))
-        && !ctx.history.error(row).is_some_and(is_open)
+        && !ctx.promises.leaves_commit_open(ctx.history, row)
 }
 
 /// The record keys that polls showed.
@@ -237,7 +236,7 @@ fn keyed(
         (key.writer(slot).or_else(|| key.open_writer(slot))?, last)
     };
     let kind = ctx.history.kind(row);
-    let is_open = ctx.history.error(row).is_some_and(|error| ctx.promises.leaves_open(error));
+    let is_open = ctx.promises.leaves_open(ctx.history, row);
     let tombstone = tombstone || key.is_tombstone(slot);
     let send = Keyed { slot, offset, tombstone, row, acknowledged: kind == Kind::Ok };
     (kind != Kind::Fail || offset.is_some() || is_open).then_some(send)

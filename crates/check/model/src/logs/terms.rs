@@ -4,7 +4,7 @@
 //! strongest promises of a history prohibit. Each case and each damaged record is then judged by its own [`Terms`].
 
 use super::layer::Logs;
-use super::scope::{Scope, Since};
+use super::scope::{Basis, Scope};
 use crate::answer::Answer;
 use crate::brokers::exposure::{Exposure, Risk};
 use crate::brokers::leaders::Failover;
@@ -29,7 +29,7 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// The same for a case that no election can have caused, if it `is_uncut`.
+    /// These terms for a case that no election can have caused, if it `is_uncut`.
     pub fn uncut(self, is_uncut: bool) -> Terms {
         Terms { is_uncut, ..self }
     }
@@ -39,7 +39,7 @@ impl Terms {
         Terms { is_uncut: self.is_uncut, is_clean: self.is_clean, ..Terms::default() }
     }
 
-    /// The same without the faults that cut logs.
+    /// These terms without the faults that cut logs.
     pub fn unharmed(self) -> Terms {
         Terms { harms: Harms::default(), ..self }
     }
@@ -128,7 +128,7 @@ impl Logs<'_> {
     /// All that a log held from its first use until this row.
     pub(crate) fn until(&self, id: Option<KeyId>, last: usize) -> Scope {
         let first = id.map_or(0, |id| self.first_use(id)).min(last);
-        Scope { since: Since::FirstUse, ..Scope::whole(id, Rows { first, last }) }
+        Scope { basis: Basis::Group, ..Scope::whole(id, Rows { first, last }) }
     }
 
     fn harms(&self, scope: Scope) -> Harms {

@@ -58,7 +58,7 @@ pub struct Outages {
 }
 
 impl Outages {
-    /// Those of all topic-partitions.
+    /// The outages of all topic-partitions.
     pub fn find(ctx: &Records<'_>) -> Self {
         let mut all = Outages::new(ctx.around);
         if !ctx.is_time_reversed {

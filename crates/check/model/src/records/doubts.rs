@@ -43,7 +43,7 @@ pub struct Doubts {
 }
 
 impl Doubts {
-    /// Those about the operations that these events complete.
+    /// The doubts about the operations that these events complete.
     pub fn about<'e>(ctx: &Records<'_>, events: impl Iterator<Item = &'e u64>) -> Self {
         let mut events = events.copied().peekable();
         if events.peek().is_none() {

@@ -34,8 +34,7 @@ impl Uses {
                 history.kind(*row).is_completion() && promises.is_cut_since(history, *row)
             });
         let may_be_written = |row: &&usize| {
-            history.kind(**row) != Kind::Fail
-                || history.error(**row).is_some_and(|error| promises.leaves_open(error))
+            history.kind(**row) != Kind::Fail || promises.leaves_open(history, **row)
         };
         let unplaced = self.unplaced.iter().filter(may_be_written).count();
         let owner = |offset: i64| {

@@ -107,7 +107,7 @@ impl<'a> Records<'a> {
         })
     }
 
-    /// The same of the record at a place, whichever other records have its value.
+    /// Like [`Records::was_there`], for the record at a place, whichever other records have its value.
     pub fn was_there_at(&self, key: &KeyIndex, place: u32) -> bool {
         let slot = key.picked_at(place);
         if !key.was_sent_again(slot) {

@@ -29,7 +29,7 @@ pub struct Sender {
 /// What the arrays by value do not say of the sends to one key.
 #[derive(Debug, Default)]
 pub(super) struct Senders {
-    /// Those of each repeated value, ascending, and the row in which the first began.
+    /// The senders of each repeated value, ascending, and the row in which the first began.
     pub(super) repeated: FxHashMap<Slot, (Vec<Sender>, usize)>,
     /// See [`KeyIndex::is_loose`].
     pub(super) loose: FxHashSet<Slot>,

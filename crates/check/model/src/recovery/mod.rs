@@ -3,3 +3,4 @@
 pub mod control;
 pub mod elections;
 pub mod stalls;
+pub mod starvation;

@@ -1,6 +1,7 @@
 //! The settings of clients and topics: those of single operations, the defaults of libraries, and what the cluster described.
 
-use super::fields::{Field, level};
+use super::field::Field;
+use super::fields::level;
 use super::names::normal;
 use super::recorder::Recorder;
 use super::recording::Recording;

@@ -4,7 +4,7 @@
 //! apart by any amount. A history whose clients name different hosts may be such a merge. Then only the rows of one process, or of processes
 //! on one host, are certainly in order. Unix times alone show nothing: many a single recorder writes them.
 
-use super::fields::Field;
+use super::field::Field;
 use super::recorder::Recorder;
 use super::recording::Recording;
 use super::values::to_text;

@@ -1,7 +1,7 @@
 //! What the rows of commits and of queries for committed offsets say.
 
 use super::errors::has_failed;
-use super::fields::Field;
+use super::field::Field;
 use super::operation::Op;
 use super::recording::Recording;
 use super::values::{Offsets, is_offset_or_none, object, offset_in};

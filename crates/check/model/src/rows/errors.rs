@@ -1,7 +1,7 @@
-//! What the error of an operation says about its outcome. The meanings are in [`perjury_history::ErrorMeaning`].
+//! What the error of an operation says about its outcome. The meanings are in [`ErrorMeaning`].
 
 use super::recording::Recording;
-use perjury_history::{Kind, OpError};
+use perjury_history::{ErrorMeaning, Kind, OpError};
 
 /// Whether a request of a Kafka client may have taken effect although it ended with this error.
 pub(crate) fn leaves_open(error: &OpError) -> bool {
@@ -10,7 +10,13 @@ pub(crate) fn leaves_open(error: &OpError) -> bool {
 
 /// Whether an operation certainly had no effect.
 pub fn has_failed(history: &Recording<'_>, row: usize) -> bool {
-    history.kind(row) == Kind::Fail && history.error(row).is_none_or(|error| !leaves_open(error))
+    history.kind(row) == Kind::Fail
+        && history.meaning(row).is_none_or(|error| !error.is_ambiguous_in_kafka())
+}
+
+/// Whether an operation failed because another producer had taken over its transactional id.
+pub fn was_fenced(history: &Recording<'_>, row: usize) -> bool {
+    history.kind(row) == Kind::Fail && history.meaning(row) == Some(ErrorMeaning::Fenced)
 }
 
 /// Whether an idempotent producer cannot continue after this error.

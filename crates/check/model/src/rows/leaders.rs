@@ -30,19 +30,17 @@ impl FaultTimeline {
         self.cluster.former_leader(key, since, period(history, asked, answered), epoch)
     }
 
-    /// Whether there is such an event during the request itself. A fault of an unknown name is none.
-    pub(crate) fn shows_former_leader(
+    /// Such an event during the request itself. A fault of an unknown name is none.
+    pub(crate) fn shown_former_leader(
         &self,
         history: &Recording<'_>,
         key: &str,
-        request: Request,
-    ) -> bool {
-        let Request { asked, answered, epoch } = request;
-        self.cluster
-            .exposures
-            .of(key)
-            .former_leader(period(history, asked, answered), epoch)
-            .is_some()
+        since: Option<usize>,
+        Request { asked, answered, epoch }: Request,
+    ) -> Option<Failover> {
+        let since = since.and_then(|row| history.time(row)).unwrap_or(i64::MIN);
+        let request = period(history, asked, answered);
+        self.cluster.exposures.of(key).former_leader(since, request, epoch)
     }
 
     /// Whether every replica worked and the topic-partition kept its leader between two rows, or shortly before them.

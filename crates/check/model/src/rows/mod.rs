@@ -11,6 +11,7 @@ mod clocks;
 mod commits;
 mod deliveries;
 mod errors;
+mod field;
 mod fields;
 mod foreign;
 mod header;
@@ -46,9 +47,10 @@ pub use deliveries::{Deliveries, Partition, done};
 pub(crate) use errors::leaves_open;
 pub use errors::{
     ends_producer, has_failed, is_intended, may_be_timeout, says_batch_expired,
-    says_transaction_ended,
+    says_transaction_ended, was_fenced,
 };
-pub use fields::{Field, RecordKey};
+pub use field::Field;
+pub use fields::RecordKey;
 pub use header::{Demand, kafka_version};
 pub use keys::{is_renamed, is_used, topic, topic_of, unplaced_keys};
 pub use leaders::period;

@@ -1,12 +1,12 @@
 //! What moves a consumer: rebalances and seeks.
 
-use super::fields::Field;
+use super::field::Field;
 use super::keys::topic;
 use super::names::normal;
 use super::operation::Op;
 use super::recording::Recording;
 use super::values::{covers, keys, names, object, offset_in, to_text};
-use perjury_history::OpError;
+use perjury_history::ErrorMeaning;
 use serde_json::Value;
 
 fn rebalance_log<'h>(history: &'h Recording<'_>, row: usize) -> Option<&'h Vec<Value>> {
@@ -56,10 +56,10 @@ impl Move {
 
 /// Whether a consumer may continue elsewhere after such an operation, in all its topic-partitions: it forgot its positions, or
 /// received a record that the history does not list.
-pub fn unsettles(op: Op, error: Option<&OpError>) -> bool {
+pub fn unsettles(op: Op, error: Option<ErrorMeaning>) -> bool {
     match op {
         Op::Close => true,
-        Op::Poll | Op::Txn => error.is_some_and(OpError::takes_a_record),
+        Op::Poll | Op::Txn => error == Some(ErrorMeaning::TakesRecord),
         _ => false,
     }
 }

@@ -1,13 +1,17 @@
 //! The rows of a history as typed operations.
 
+use super::field::Field;
 use super::operation::Op;
 use super::recorder::Recorder;
+use crate::par::locked;
 use perjury_history::{
-    Extra, Header, History, KeyId, Kind, MopRef, Note, OpError, Problem, Process, RecordMeta,
-    RecordsRef, Scalar, ValueId, wellformed,
+    ErrorMeaning, Extra, Header, History, KeyId, Kind, MopRef, Note, OpError, Problem, Process,
+    RecordMeta, RecordsRef, Scalar, ValueId, wellformed,
 };
+use rustc_hash::FxHashMap;
 use serde_json::Value;
 use std::ops::RangeInclusive;
+use std::sync::Mutex;
 
 /// The operations of a history. A row is an invocation, a completion, or a note of the nemesis or the cluster.
 #[derive(Debug)]
@@ -16,6 +20,10 @@ pub struct Operations<'h> {
     pub(super) header: &'h Header,
     /// The operation of each function, by its id.
     ops: Vec<Op>,
+    /// A bit for each field that some row has. Most histories have few, and every operation is asked for many.
+    fields: u32,
+    /// What errors mean, by the ids of their extras. Rows share their errors, and reading one takes long.
+    meanings: Mutex<FxHashMap<u32, ErrorMeaning>>,
     /// Who wrote it.
     pub recorder: Recorder,
 }
@@ -25,7 +33,10 @@ impl<'h> Operations<'h> {
         let recorder = Recorder::of(history);
         let functions = (0..=u8::MAX).map_while(|id| history.f_of(id));
         let ops = functions.map(|f| Op::recorded_by(recorder, f)).collect();
-        Operations { history, header: &history.header, ops, recorder }
+        let is_used = |field: &Field| field.names().iter().any(|name| history.has_field(name));
+        let fields = Field::ALL.into_iter().filter(is_used).map(|field| 1 << field as u32).sum();
+        let (header, meanings) = (&history.header, Mutex::default());
+        Operations { history, header, ops, fields, meanings, recorder }
     }
 }
 
@@ -98,7 +109,6 @@ columns! {
     pub(super) fn latest() -> Option<i64>;
     pub(super) fn other_rows() -> impl Iterator<Item = usize>;
     pub(super) fn rows_that_may_have(fields: &[&str]) -> impl Iterator<Item = usize>;
-    pub(super) fn has_field(name: &str) -> bool;
     pub(super) fn extra(row: usize) -> Option<&'h Extra>;
     pub(super) fn json(row: usize) -> Option<&'h Value>;
     pub(super) fn note(row: usize) -> Option<Note>;
@@ -109,6 +119,18 @@ impl Operations<'_> {
     #[inline]
     pub fn op(&self, row: usize) -> Op {
         self.ops[usize::from(self.history.f_id(row))]
+    }
+
+    /// Whether any row has this field.
+    #[inline]
+    pub fn says(&self, field: Field) -> bool {
+        self.fields & (1 << field as u32) != 0
+    }
+
+    /// What the error of this row says about its operation.
+    pub fn meaning(&self, row: usize) -> Option<ErrorMeaning> {
+        let (error, id) = (self.error(row)?, self.history.extra_id(row)?);
+        Some(*locked(&self.meanings).entry(id).or_insert_with(|| error.meaning()))
     }
 
     /// The index of the event in this row, as sentences name it.

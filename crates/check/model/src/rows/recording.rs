@@ -13,7 +13,7 @@ pub struct Recording<'h> {
     operations: Operations<'h>,
     /// What the recorder guarantees, less what the rows refute.
     pub claims: Claims,
-    /// The same for the time from the first row on.
+    /// The claims for the time from the first row on.
     pub(super) amid: Claims,
     /// What printed files show besides sends and polls.
     pub printed: Printed,
@@ -44,7 +44,7 @@ impl<'h> Recording<'h> {
         is_denied(&self.claims, claim)
     }
 
-    /// The same for the time from the first row on: a later part of a history lacks only what came before it.
+    /// Whether it lacks a claim for the time from its first row on. A later part of a history lacks only what came before it.
     pub fn lacks_amid(&self, claim: Claim) -> bool {
         is_denied(&self.amid, claim)
     }

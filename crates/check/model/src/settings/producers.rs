@@ -31,7 +31,7 @@ pub(crate) struct Weakest {
 }
 
 impl Producers {
-    /// Those of a history with this configuration. `has_ids` says that only some operations are transactions.
+    /// The producers of a history with this configuration. `has_ids` says that only some operations are transactions.
     pub(crate) fn of(history: &Recording<'_>, config: &Configuration, has_ids: bool) -> Self {
         let is_idempotent_by_default =
             config.idempotence != Some(false) || (config.transactional == Some(true) && !has_ids);

@@ -26,10 +26,10 @@ use crate::options::{Budgets, Options};
 use crate::retention::Retention;
 use crate::rows::{
     Described, FaultTimeline, Field, Levels, Op, Recorder, Recording, commits_without_offsets,
-    has_rebalance_log, is_used, leaves_open, topic,
+    has_rebalance_log, is_used, topic,
 };
 use perjury_history::{
-    Acks, Claim, Configuration, IsolationLevel, KeyId, OpError, Process, Scalar, SubVia,
+    Acks, Claim, Configuration, ErrorMeaning, IsolationLevel, KeyId, Process, Scalar, SubVia,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -296,9 +296,18 @@ impl Promises {
         self.config.auto_commit == Some(false) && !self.commits_positions
     }
 
-    /// Whether a record may have been written although its send failed with this error.
-    pub(crate) fn leaves_open(&self, error: &OpError) -> bool {
-        leaves_open(error) || (self.producers.retry && error.is_retried())
+    /// Whether a record may have been written although the error of this row says that its send failed.
+    pub(crate) fn leaves_open(&self, history: &Recording<'_>, row: usize) -> bool {
+        history.meaning(row).is_some_and(|error| {
+            error.is_ambiguous_in_kafka()
+                || (self.producers.retry && error == ErrorMeaning::LastAttempt)
+        })
+    }
+
+    /// Whether a transaction may have committed although the error of this row says that it failed. A client that retries a commit
+    /// after a lost response may find that another producer has taken over its transactional id, which completes the commit (KIP-98).
+    pub(crate) fn leaves_commit_open(&self, history: &Recording<'_>, row: usize) -> bool {
+        self.leaves_open(history, row) || history.meaning(row) == Some(ErrorMeaning::Fenced)
     }
 
     /// Whether a replica that is not in sync may become leader.

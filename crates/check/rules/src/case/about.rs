@@ -24,7 +24,7 @@ pub enum About {
     Either([Option<i64>; 2]),
     /// The two records of a jump that goes back. A cause of either explains that.
     Reversed([Sighting; 2]),
-    /// Those that a poll passed over. Each needs a cause.
+    /// The records that a poll passed over. Each needs a cause.
     Skipped {
         /// The records before and after them.
         records: [Sighting; 2],

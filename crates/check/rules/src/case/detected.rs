@@ -4,7 +4,7 @@ use super::about::{About, Unit};
 use crate::case::about::Damage;
 use crate::context::Context;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::scope::{Reach, Scope, Since};
+use perjury_model::logs::scope::{Basis, Reach, Scope};
 use perjury_model::settings::risks::Rows;
 use perjury_model::values::KeyId;
 
@@ -119,7 +119,7 @@ impl<'a> Case<'a> {
     }
 
     /// What it rests on.
-    pub fn scope(&self, ctx: &Context<'_>, since: Since) -> Scope {
+    pub fn scope(&self, ctx: &Context<'_>, basis: Basis) -> Scope {
         let offset = match (self.reach, self.about) {
             (Reach::Record, _) | (_, About::Place) => self.offset,
             (_, About::Offset(offset)) => Some(self.offset.map_or(offset, |own| own.min(offset))),
@@ -133,7 +133,7 @@ impl<'a> Case<'a> {
             }
             (_, About::Transaction(_)) => None,
         };
-        Scope { id: self.key, rows: self.span(ctx), offset, since, reach: self.reach }
+        Scope { id: self.key, rows: self.span(ctx), offset, basis, reach: self.reach }
     }
 
     /// The lightest cases make the best examples, and then the earliest.

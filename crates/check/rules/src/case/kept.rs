@@ -160,7 +160,7 @@ impl<'c, T: Clone + Send + Sync + 'c> Tally<T> {
         )
     }
 
-    /// The same for cases that say who saw what at some `places`. One pass over the history finds that for many cases.
+    /// Like [`Tally::told`], for cases that say who saw what at some `places`. One pass over the history finds that for many cases.
     pub(crate) fn told_with_observations(
         self,
         places: impl Fn(T) -> Vec<(KeyId, i64)> + Send + Sync + 'c,
@@ -225,7 +225,7 @@ impl<'c> Cases<'c> {
         self
     }
 
-    /// The same, but these make the better examples.
+    /// These and cases of another kind, which make worse examples.
     pub(crate) fn before(mut self, other: Self) -> Self {
         self.0.iter_mut().for_each(|kind| kind.weight -= 1);
         self.and(other)

@@ -64,7 +64,7 @@ impl AllGrounds {
     pub(super) fn of(ctx: &Context<'_>, rule: &Rule, cases: &Cases<'_>) -> Self {
         let (mut all, mut by_key) = (AllGrounds::default(), FxHashMap::<_, Vec<usize>>::default());
         for case in cases.iter() {
-            let grounds = Grounds::of(ctx, rule, &case, case.scope(ctx, rule.faults_since));
+            let grounds = Grounds::of(ctx, rule, &case, case.scope(ctx, rule.rests_on));
             let known = by_key.entry(grounds.key).or_default();
             let same = known.iter().copied().find(|at| all.distinct[*at] == grounds);
             all.of_case.push(same.unwrap_or(all.distinct.len()));

@@ -141,7 +141,7 @@ pub fn detect<'c>(ctx: &'c Context<'c>, rules: &[Rule]) -> Detected<'c> {
 
 /// The judged cases of a history. An error is the message of a panic.
 pub struct Judgements<'c> {
-    /// Those of each rule that ran, with the name of its anomaly.
+    /// The cases of each rule that ran, with the name of its anomaly.
     pub of_rules: Vec<(&'static str, Result<Judged<'c>, String>)>,
     /// The impossible answers on the topic-partitions that these rules do not accuse.
     pub impossible: Option<Result<Judged<'c>, String>>,

@@ -62,7 +62,7 @@ pub struct Selection {
     pub violations: u64,
     /// The places of the violations, or else of all; those with the most cases first. There are none unless each case has one.
     pub places: Vec<Place>,
-    /// Those that tell most, with violations first.
+    /// The cases that tell most, with violations first.
     pub listed: Vec<Listed>,
 }
 
@@ -72,7 +72,7 @@ impl Selection {
         if self.violations > 0 { self.violations } else { self.count }
     }
 
-    /// Those of them that are listed.
+    /// The listed cases among those that matter.
     pub fn worst_listed(&self) -> &[Listed] {
         let count = usize::try_from(self.worst_count()).unwrap_or(usize::MAX);
         &self.listed[..count.min(self.listed.len())]

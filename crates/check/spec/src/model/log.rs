@@ -100,14 +100,28 @@ impl Log {
 
     /// Whether a write was acknowledged by a leader alone, and the log went on without it.
     pub(crate) fn has_lost(&self, known: &Known<'_>) -> bool {
-        known.writes.iter().enumerate().any(|(id, sent)| match sent.write.ack {
-            _ if sent.is_durable() => false,
-            Ack::None => false,
-            Ack::Somewhere => self.copies[id] == 0,
-            Ack::At(offset) => {
-                let there = self.between(offset, offset.saturating_add(1)).first();
-                offset < self.end() && there.is_none_or(|entry| entry.write != Some(id))
-            }
+        self.has_overtaken(known)
+            || known.writes.iter().enumerate().any(|(id, sent)| match sent.write.ack {
+                _ if sent.is_durable() => false,
+                Ack::None => false,
+                Ack::Somewhere => self.copies[id] == 0,
+                Ack::At(offset) => {
+                    let there = self.between(offset, offset.saturating_add(1)).first();
+                    offset < self.end() && there.is_none_or(|entry| entry.write != Some(id))
+                }
+            })
+    }
+
+    /// Whether a write was told a lower offset than one that had been acknowledged before it was sent. One leader does not do that.
+    fn has_overtaken(&self, known: &Known<'_>) -> bool {
+        let mut told = self.entries.iter().filter_map(|entry| {
+            let sent = &known.writes[entry.write?];
+            (sent.write.ack == Ack::At(entry.offset)).then_some(sent)
+        });
+        let mut latest = 0;
+        told.any(|sent| {
+            latest = latest.max(sent.operation.invoked);
+            !sent.is_durable() && sent.operation.completed.is_some_and(|row| row < latest)
         })
     }
 }

@@ -54,7 +54,7 @@ impl Results {
         self.unless(|promise| casts_doubt(code, promise).then(|| (Lack::Undecided, why.clone())))
     }
 
-    /// The same results, except that a kept promise was not tested if something is lacking for it.
+    /// These results, except that a kept promise was not tested if something is lacking for it.
     fn unless(&self, lacking: impl Fn(Promise) -> Option<(Lack, String)>) -> Results {
         Results::new(|promise| match self[promise].is_kept().then(|| lacking(promise)).flatten() {
             Some((lack, why)) => PromiseResult::NotTested { lack, why },

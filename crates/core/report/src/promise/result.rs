@@ -31,9 +31,9 @@ pub enum PromiseResult {
     },
     /// The history shows neither that it held nor that it broke.
     NotTested {
-        /// What is lacking.
+        /// The kind of thing that is lacking.
         lack: Lack,
-        /// The same as a sentence.
+        /// What is lacking, as a sentence.
         why: String,
     },
 }

@@ -20,7 +20,7 @@ pub struct Retest<'r> {
 }
 
 impl<'r> Retest<'r> {
-    /// That of the finding with this signature. Only those of the runs that show it matter.
+    /// The test of the finding with this signature. Only the runs that show it matter.
     pub fn of(signature: &str, runs: impl IntoIterator<Item = &'r RunRecord>) -> Retest<'r> {
         let (mut anomalies, mut promises) = (BTreeSet::new(), BTreeSet::new());
         let mut common: Option<BTreeSet<&str>> = None;

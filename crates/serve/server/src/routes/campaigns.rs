@@ -87,7 +87,7 @@ struct ListedCampaign {
     audit: bool,
     /// The verdict of an audit so far.
     verdict: Option<String>,
-    /// The same for a reader, such as `valid, with loss`.
+    /// The verdict for a reader, such as `valid, with loss`.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict_in_words: Option<String>,
 }

@@ -174,7 +174,7 @@ struct Point {
     id: String,
     started: Option<String>,
     verdict: Option<String>,
-    /// The same for a reader, such as `valid, with loss`.
+    /// The verdict for a reader, such as `valid, with loss`.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict_in_words: Option<String>,
     /// Whether the run was deleted; a record of it still counts.

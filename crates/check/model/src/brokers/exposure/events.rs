@@ -86,8 +86,14 @@ fn without_election(terms: &Terms<'_>, fault: &Fault) -> impl Iterator<Item = Ex
         (is_unshown || (has_restarted && may_be_behind)).then_some(Risk::UncleanElection),
     ];
     let (event, ended) = (Failover::Fault { row: fault.row }, period.to);
-    let period = Period { to: ended.saturating_add(ELECTION_DELAY_NS), ..period };
-    let exposure = move |risk| Exposure { ended, ..Exposure::new(risk, event, period) };
+    // A deposed leader may go on for a while, but a restart cannot cost what is sent after it.
+    let delay = if is_unshown { ELECTION_DELAY_NS } else { 0 };
+    let period = Period { to: ended.saturating_add(delay), ..period };
+    let exposure = move |risk| Exposure {
+        ended,
+        is_restart: !is_unshown,
+        ..Exposure::new(risk, event, period)
+    };
     risks.into_iter().flatten().map(exposure)
 }
 

@@ -81,7 +81,7 @@ impl Exposures {
         }
     }
 
-    /// Those of one partition.
+    /// The exposures of one partition.
     #[must_use]
     pub fn of(&self, partition: &str) -> &Arc<Exposed> {
         let Some((observed, exposed)) = self.partitions.get(partition) else {
@@ -97,7 +97,7 @@ impl Exposures {
         })
     }
 
-    /// Those of all partitions of a coordinator's topic. A history does not say which of them has a given group or transactional id.
+    /// The exposures of all partitions of a coordinator's topic. A history does not say which one has a group or transactional id.
     #[must_use]
     pub fn of_coordinator(&self, coordinator: Coordinator) -> &Arc<Exposed> {
         self.coordinators[coordinator as usize].get_or_init(|| {
@@ -133,7 +133,7 @@ impl Exposures {
         Exposed::from_iter(all)
     }
 
-    /// Those of a partition about which the history says nothing.
+    /// The exposures of a partition about which the history says nothing.
     #[must_use]
     pub fn anywhere(&self) -> &Arc<Exposed> {
         self.unrecorded

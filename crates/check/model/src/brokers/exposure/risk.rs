@@ -18,7 +18,7 @@ pub enum Risk {
     Leader,
     /// Committed records, if the settings allow it: the new leader was not seen to be in sync.
     UncleanElection,
-    /// The same whatever the settings are: somebody asked for an unclean election.
+    /// Committed records, whatever the settings are: somebody asked for an unclean election.
     RequestedElection,
     /// Records that a replica had stored.
     Storage,
@@ -80,12 +80,14 @@ pub struct Exposure {
     pub reaches_leader: bool,
     /// The replicas that lack data.
     pub lacking: Lacking,
+    /// Whether it is the restart of a leader that no other broker can have replaced unseen.
+    pub(super) is_restart: bool,
     /// When the event itself was over.
     pub(super) ended: i64,
 }
 
 impl Exposure {
-    /// That of all offsets and epochs in a span.
+    /// The exposure of all offsets and epochs in a span.
     pub(super) fn new(risk: Risk, event: Failover, span: impl Into<Span>) -> Exposure {
         let span = span.into();
         Exposure {
@@ -98,6 +100,7 @@ impl Exposure {
             elected: None,
             reaches_leader: true,
             lacking: Lacking::default(),
+            is_restart: false,
             ended: span.period.to,
         }
     }
@@ -183,14 +186,23 @@ impl Exposed {
         }
     }
 
-    /// The event after which a deposed or restarted leader can have answered a request, with this leader epoch if the answer has one.
+    /// The event after which a deposed or restarted leader can have answered a request, with this leader epoch if the answer has one,
+    /// and without what was known `since` some time.
     #[must_use]
-    pub fn former_leader(&self, request: Period, epoch: Option<i64>) -> Option<Failover> {
+    pub fn former_leader(
+        &self,
+        since: i64,
+        request: Period,
+        epoch: Option<i64>,
+    ) -> Option<Failover> {
         let older = |one: &Exposure| one.epoch.zip(epoch).map(|(new, own)| own < new.into());
         let running = self.find(Risk::Leader, request, |one| older(one) != Some(false));
         // An older epoch shows by itself that the leader before was still at work.
         let shown = || self.recent(Risk::Leader, request, |one| older(one) == Some(true));
-        Some(running.or_else(shown)?.event)
+        // A leader that has restarted may not know yet how much it had committed before.
+        let restarted =
+            || self.recent(Risk::Leader, request, |one| one.is_restart && since <= one.ended);
+        Some(running.or_else(shown).or_else(restarted)?.event)
     }
 
     /// Whether the history would show every failover from this time on.

@@ -29,7 +29,7 @@ impl BrokerFaults {
         self.0.iter()
     }
 
-    /// Those that lasted until this time, or ended so shortly before it that their effect may be seen only then.
+    /// The faults that lasted into this time, or ended so shortly before it that their effect may be seen only then.
     fn leading_to(&self, from: i64, to: i64) -> Among<'_, Fault, 3> {
         self.0.all().at_most(START, to).at_least(END, from.saturating_sub(ELECTION_DELAY_NS))
     }

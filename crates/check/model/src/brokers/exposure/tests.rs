@@ -158,7 +158,8 @@ fn an_election_that_is_seen_only_after_a_long_fault_may_have_been_at_its_beginni
 #[test]
 fn a_deposed_leader_answers_until_it_ends_or_hears_of_its_successor() {
     let after = |kind| Run::new().fault(kind, 1, 90, 97).failing_over(92);
-    let answers = |run: Run, epoch| run.exposed().former_leader(seconds(100, 100), epoch).is_some();
+    let answers =
+        |run: Run, epoch| run.exposed().former_leader(0, seconds(100, 100), epoch).is_some();
     assert_eq!(
         [None, Some(0), Some(1)].map(|epoch| answers(after(FaultType::Pause), epoch)),
         [true, true, false]
@@ -169,6 +170,15 @@ fn a_deposed_leader_answers_until_it_ends_or_hears_of_its_successor() {
     assert_eq!([98, 102].map(|at| answers(follows(at), None)), [false, true]);
     // A leader that nobody saw may still run.
     assert!(answers(Run::new().fault(FaultType::Kill, 1, 90, 97).leader(92, "t", 2, 2), None));
+}
+
+#[test]
+fn a_leader_that_restarts_may_forget_only_what_it_knew_before() {
+    let exposed = Run::new().fault(FaultType::Kill, 1, 90, 97).exposed();
+    let lacks = |since| exposed.former_leader(seconds(since, since).from, seconds(100, 100), None);
+    assert_eq!([89, 98].map(|since| lacks(since).is_some()), [true, false]);
+    let loses = |sent| exposed.find(Risk::Leader, seconds(sent, 100), |_| true).is_some();
+    assert_eq!([89, 98].map(loses), [true, false]);
 }
 
 #[test]

@@ -53,8 +53,6 @@ struct Pass<'a, 'h> {
     has_strays: bool,
     /// Whether any operation has a rebalance log.
     has_rebalance_logs: bool,
-    /// Whether a poll that ended with an error moved its consumer, by the id of its extra: rows share their errors.
-    unsettling: FxHashMap<u32, bool>,
     /// Keys of this thread that the operation in progress polled, and those that it sent to.
     polled: Vec<u32>,
     sent: Vec<u32>,
@@ -73,7 +71,6 @@ fn walk_keys(index: &Index<'_>, mine: &par::Keys, keep: Keep) -> Vec<Walk> {
         lag: Longest::default(),
         has_strays: false,
         has_rebalance_logs: index.history.says(Field::RebalanceLog),
-        unsettling: FxHashMap::default(),
         polled: Vec::new(),
         sent: Vec::new(),
     };
@@ -119,7 +116,7 @@ impl Pass<'_, '_> {
         if !op.has_data() && (self.history.op(i).is_rebalance() || self.is_rebalanced(i)) {
             self.rebalanced(i);
         }
-        if self.unsettles(i) {
+        if unsettles(op, self.history.meaning(i)) {
             self.moved(i, Between::Restart, |_| true);
         }
         // A client that aborts a transaction goes back to its group's committed offsets.
@@ -139,16 +136,6 @@ impl Pass<'_, '_> {
     /// What a change of assignment in this row is to its consumer.
     fn rebalance(&self, i: usize) -> Between {
         if self.history.says_at(i, Field::Share) { Between::Share } else { Between::Reassignment }
-    }
-
-    /// Whether the process of row `i` may continue elsewhere after it, in all its topic-partitions.
-    fn unsettles(&mut self, i: usize) -> bool {
-        let op = self.history.op(i);
-        let find = || unsettles(self.history.op(i), self.history.error(i));
-        match self.history.extra_id(i).filter(|_| op.reads()) {
-            Some(extra) => *self.unsettling.entry(extra).or_insert_with(find),
-            None => find(),
-        }
     }
 
     /// Looks at what the operation did, key by key.

@@ -38,9 +38,9 @@ pub enum Sign {
 pub struct Totals {
     /// The values that were acknowledged.
     pub acknowledged: u64,
-    /// Those that an ok operation read.
+    /// The records that an ok operation read.
     pub read: u64,
-    /// Those that were acknowledged, and that none read.
+    /// The acknowledged records that no operation read.
     pub unseen: u64,
 }
 

@@ -7,7 +7,7 @@
 use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_model::values::printed::{HiddenRead, Remark};
 use perjury_report::catalogue::files;
@@ -17,7 +17,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Values],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,

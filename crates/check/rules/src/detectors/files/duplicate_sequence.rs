@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::excuses::excuse::Excuse;
 use perjury_model::excuses::writes::repetition;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_model::values::Claim;
 use perjury_model::values::printed::Batch;
@@ -23,7 +23,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |history| history.is_printed(),
     confirmation: Confirmation::None,
     damage: Damage::Other,

@@ -19,7 +19,7 @@ use perjury_model::consumers::expiry::{expired, may_commit_a_seek, unknown_membe
 use perjury_model::consumers::low_offsets::low_answer;
 use perjury_model::consumers::observed::Committed;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::{Basis, Reach};
 use perjury_model::records::Premise;
 use perjury_model::rows::Op;
 use perjury_model::values::SubVia;
@@ -37,7 +37,7 @@ pub(crate) const RULE: Rule = Rule {
         Premise::Values,
     ],
     clock: Clock::With(|ctx, case| shared::commits(ctx, case.key(), None)),
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,
@@ -101,9 +101,12 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
     for (before, seen) in answers(ctx) {
         if let Some((low, proof, excuse)) = regression(ctx, before, seen) {
+            // After a log is cut, its consumers go back, and commit that unless every commit is recorded.
+            let reach = if ctx.has_all_commits(&seen.at.0) { Reach::Commit } else { Reach::Log };
             tally.add(
                 Case::new(seen.row, ctx.key_named(&seen.at.1), &[proof, seen.row])
                     .about(seen.offset.map_or(About::Place, About::Offset))
+                    .reach(reach)
                     .excuse(excuse),
                 (seen, low, proof),
             );

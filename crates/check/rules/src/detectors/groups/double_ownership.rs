@@ -15,7 +15,7 @@ use crate::detectors::shared;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::consumers::expiry::was_removed;
 use perjury_model::consumers::ownership::Assignment;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_model::rows::{Op, Recorder, moves, unsettles};
 use perjury_report::catalogue::groups;
@@ -26,7 +26,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

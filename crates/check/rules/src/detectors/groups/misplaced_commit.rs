@@ -20,7 +20,7 @@ use perjury_model::consumers::deliveries::{Given, missing};
 use perjury_model::consumers::observed::Accepted;
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::{Premise, Slot};
 use perjury_model::rows::Op;
 use perjury_model::values::KeyId;
@@ -40,7 +40,7 @@ pub(crate) const RULE: Rule = Rule {
         Premise::Values,
     ],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

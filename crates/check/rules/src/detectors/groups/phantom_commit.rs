@@ -27,7 +27,7 @@ use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::consumers::expiry::{deletion, expired, unknown_members};
 use perjury_model::consumers::observed::Committed;
 use perjury_model::consumers::rows_in;
-use perjury_model::logs::scope::{Scope, Since};
+use perjury_model::logs::scope::{Basis, Scope};
 use perjury_model::records::Premise;
 use perjury_model::rows::{Op, asked_offsets};
 use perjury_model::settings::risks::Rows;
@@ -47,7 +47,7 @@ pub(crate) const RULE: Rule = Rule {
         Premise::Values,
     ],
     clock: Clock::With(|ctx, case| shared::commits(ctx, case.key(), case.offset)),
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
         ctx.observed().removals.is_empty()

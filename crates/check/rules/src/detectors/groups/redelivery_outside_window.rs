@@ -13,7 +13,7 @@ use crate::detectors::shared;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::consumers::low_offsets::low_start;
 use perjury_model::consumers::members::Start;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_report::catalogue::groups;
 
@@ -29,7 +29,7 @@ pub(crate) const RULE: Rule = Rule {
         Premise::Values,
     ],
     clock: Clock::With(|ctx, case| shared::commits(ctx, case.key(), None)),
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Other,

@@ -27,7 +27,7 @@ use perjury_model::consumers::expiry::{expired, unknown_members};
 use perjury_model::consumers::low_offsets::had_reached;
 use perjury_model::consumers::members::Start;
 use perjury_model::consumers::rows_in;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::{Premise, Slot};
 use perjury_model::values::KeyId;
 use perjury_report::catalogue::groups;
@@ -45,7 +45,7 @@ pub(crate) const RULE: Rule = Rule {
         Premise::Values,
     ],
     clock: Clock::With(|ctx, case| shared::commits(ctx, case.key(), None)),
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,

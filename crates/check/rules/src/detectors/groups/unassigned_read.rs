@@ -8,7 +8,7 @@ use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::consumers::assignments::{Lack, UnassignedRead, each_unassigned_read};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_report::catalogue::groups;
 use perjury_report::words::capital;
@@ -18,7 +18,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Positions],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

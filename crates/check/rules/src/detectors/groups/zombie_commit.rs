@@ -17,7 +17,7 @@ use perjury_model::consumers::observed::Accepted;
 use perjury_model::consumers::ownership::{Assignment, Claim};
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_model::rows::{Recorder, moves};
 use perjury_report::catalogue::groups;
@@ -27,7 +27,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Positions, Premise::Logs],
     clock: Clock::Operations,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

@@ -10,7 +10,7 @@
 use crate::case::{Case, Cases, Damage, Description, Particulars, SENT_TO, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::{Premise, Slot};
 use perjury_model::rows::{Field, RecordKey};
 use perjury_model::values::{KeyId, RecordsRef};
@@ -22,7 +22,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Values],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,

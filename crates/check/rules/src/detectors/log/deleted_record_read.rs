@@ -16,7 +16,7 @@ use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::cold::Gather;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::logs::short_logs::former_leader;
 use perjury_model::logs::undone_deletions::{deleted_read, undone};
 use perjury_model::records::{Premise, Slot};
@@ -31,7 +31,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

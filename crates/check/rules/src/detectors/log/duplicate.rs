@@ -14,7 +14,7 @@ use crate::detectors::files::duplicate_sequence;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::{Excuse, Lookalike};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::producers::excuses;
 use perjury_model::records::{KeyIndex, OF_COPIES, Slot};
 use perjury_model::rows::{Op, Recorder, is_renamed};
@@ -29,7 +29,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: OF_COPIES,
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,

@@ -18,7 +18,7 @@ use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::cold::Order;
-use perjury_model::logs::scope::{Scope, Since};
+use perjury_model::logs::scope::{Basis, Scope};
 use perjury_model::logs::short_logs::former_leader;
 use perjury_model::records::{KeyIndex, Premise, Sign, Slot};
 use perjury_model::rows::{Field, LAST_STABLE};
@@ -34,7 +34,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::Operations,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,

@@ -9,7 +9,7 @@ use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::executions::search::Refutations;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::rows::is_client;
 use perjury_report::catalogue::log;
 use perjury_spec::Refutation;
@@ -21,7 +21,7 @@ pub const RULE: Rule = Rule {
     detect: |_| Cases::default(),
     premises: &[],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

@@ -18,7 +18,7 @@
 use crate::case::{Case, Cases, Damage, Description, Observations, Particulars, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::scope::{Reach, Since};
+use perjury_model::logs::scope::{Basis, Reach};
 use perjury_model::options::Contract;
 use perjury_model::records::{KeyIndex, Premise, Slot};
 use perjury_model::rows::{self, Op};
@@ -32,7 +32,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
         case.rows.iter().all(|row| !matches!(ctx.history.op(*row), Op::Peek | Op::ShareFetch))

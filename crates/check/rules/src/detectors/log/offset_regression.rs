@@ -16,7 +16,7 @@ use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::brokers::leaders::Failover;
 use perjury_model::cold::Order;
 use perjury_model::excuses::event::Event;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::logs::short_logs::{behind_a_transaction, former_leader};
 use perjury_model::records::{Premise, Slot};
 use perjury_model::rows::{Ends, FIGURES, HIGH_WATERMARK, LAST_STABLE, LEADER_EPOCH};
@@ -30,7 +30,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Misplaced,

@@ -14,7 +14,7 @@ use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::{KeyIndex, Premise, Sign, Slot};
 use perjury_model::rows::{Op, Recorder, peeked, topic_of, unplaced_keys};
 use perjury_model::share_groups::LogEnd;
@@ -28,7 +28,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Sends, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(|ctx, case| {
         case.rows.iter().all(|row| ctx.history.op(*row) != Op::ShareFetch)

@@ -14,7 +14,7 @@ use crate::case::{About, Case, Cases, Damage, Description, Particulars, Tally};
 use crate::context::Context;
 use crate::detectors::shared;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::{KeyIndex, Premise, Slot};
 use perjury_model::values::{Claim, KeyId, Kind};
 use perjury_report::catalogue::log;
@@ -25,7 +25,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::OwnValues, Premise::Logs, Premise::Values],
     clock: Clock::Operations,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(shared::are_ordered_by_rows),
     damage: Damage::Misplaced,

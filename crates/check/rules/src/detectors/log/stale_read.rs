@@ -14,7 +14,7 @@ use crate::detectors::loss::gaps;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::cold::{Gather, Order};
 use perjury_model::fates::passed_over::{Class, Passed};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::logs::short_logs::short_log;
 use perjury_model::records::Premise;
 use perjury_model::rows::{Ends, HIGH_WATERMARK, LEADER_EPOCH};
@@ -28,7 +28,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,

@@ -17,7 +17,7 @@ use crate::case::{About, Case, Cases, Damage, Description, Lookup, Particulars, 
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::excuses::excuse::{Excuse, Need};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::logs::undone_deletions::undone;
 use perjury_model::points::{Points, by_name};
 use perjury_model::records::{Premise, Slot};
@@ -32,7 +32,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
@@ -154,8 +154,12 @@ fn passed(
         if !is_visible || came_later(ctx, answer, offset) || ctx.may_be_gone(key, slot, Some(row)) {
             return None;
         }
-        table.sent_at(slot).or_else(|| table.first_read(slot))?;
-        let deposed = || ctx.deposed(&ctx.key(key), invoked, Request::between(invoked, row));
+        let sent = table.sent_at(slot).or_else(|| table.first_read(slot))?;
+        let deposed = || {
+            // Where leaders are not shown, any failover since the send would count.
+            let since = if ctx.shows_leaders(&ctx.key(key), sent) { sent } else { invoked };
+            ctx.deposed(&ctx.key(key), since, Request::between(invoked, row))
+        };
         let deposed = answer.offset.is_none().then(deposed).flatten();
         Some((
             Evidence::Record(offset, ts),

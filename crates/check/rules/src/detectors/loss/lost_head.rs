@@ -12,7 +12,7 @@ use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::ledger::Damaged;
 use perjury_model::fates::losses::wrote_all;
 use perjury_model::fates::reads::Proof;
-use perjury_model::logs::scope::{Reach, Since};
+use perjury_model::logs::scope::{Basis, Reach};
 use perjury_model::logs::starts::{Beginning, Shown};
 use perjury_model::records::{OF_LOSS, Slot};
 use perjury_model::values::KeyId;
@@ -25,7 +25,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,

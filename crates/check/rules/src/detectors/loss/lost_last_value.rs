@@ -10,7 +10,7 @@ use crate::case::{About, Case, Cases, Damage, Description, Particulars, Tally, U
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::last_values::LostLastValue;
-use perjury_model::logs::scope::{Reach, Since};
+use perjury_model::logs::scope::{Basis, Reach};
 use perjury_model::records::{OF_LOSS, Slot};
 use perjury_model::values::KeyId;
 use perjury_report::catalogue::durability;
@@ -22,7 +22,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: OF_LOSS,
     clock: Clock::With(|ctx, _| ctx.around.final_read.iter().map(|read| read.begin).collect()),
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Missing,

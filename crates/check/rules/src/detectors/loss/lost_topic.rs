@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::ledger::Damaged;
 use perjury_model::fates::reads::Proof;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_report::catalogue::durability;
 use perjury_report::words::capital;
 
@@ -18,7 +18,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |history| history.has_lost_topic(),
     confirmation: Confirmation::None,
     damage: Damage::Missing,

@@ -21,7 +21,7 @@ use crate::case::{About, Case, Cases, Damage, Description, Particulars, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::losses::{Lost, bound, excuse};
-use perjury_model::logs::scope::{Reach, Since};
+use perjury_model::logs::scope::{Basis, Reach};
 use perjury_model::records::{KeyIndex, OF_LOSS, Slot};
 use perjury_report::catalogue::durability;
 use perjury_report::words::capital;
@@ -32,7 +32,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,

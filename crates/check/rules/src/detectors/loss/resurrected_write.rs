@@ -11,7 +11,7 @@ use crate::case::{Cases, Damage};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::passed_over::{Class, Passed};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_report::catalogue::durability;
 use perjury_report::words::capital;
@@ -21,7 +21,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,

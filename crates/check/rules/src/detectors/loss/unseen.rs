@@ -12,7 +12,7 @@ use crate::case::{Case, Cases, Damage, Description, Particulars, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::ledger::KeyFates;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::options::Contract;
 use perjury_model::records::{Premise, Slot};
 use perjury_model::values::{KeyId, Kind};
@@ -25,7 +25,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

@@ -11,7 +11,7 @@ use super::jumps;
 use crate::case::{Cases, Damage};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_model::values::Claim;
 use perjury_report::catalogue::order;
@@ -21,7 +21,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Misplaced,

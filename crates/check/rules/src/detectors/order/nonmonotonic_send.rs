@@ -19,7 +19,7 @@ use crate::rule::{Clock, Confirmation, Definite, Rule};
 use perjury_model::consumers::walk::Jump;
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::{Excuse, Lookalike};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::options::Contract;
 use perjury_model::producers::excuses::overtaken;
 use perjury_model::records::{Premise, Slot};
@@ -33,7 +33,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::SpecificationIf(shared::are_ordered_by_rows),
     damage: Damage::Misplaced,

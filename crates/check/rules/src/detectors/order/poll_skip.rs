@@ -11,7 +11,7 @@ use super::{jumps, seeks};
 use crate::case::{Cases, Damage};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Definite, Rule};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_model::values::Claim;
 use perjury_report::catalogue::order;
@@ -22,7 +22,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Polls, Premise::Positions, Premise::Logs, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Position,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,

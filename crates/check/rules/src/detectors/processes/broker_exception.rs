@@ -8,7 +8,7 @@ use crate::case::{Case, Cases, Damage, Description, Particulars, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::brokers::processes::Exception;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_report::catalogue::brokers;
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ pub const RULE: Rule = Rule {
     detect,
     premises: &[],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

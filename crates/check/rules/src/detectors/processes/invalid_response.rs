@@ -7,7 +7,7 @@
 use crate::case::{About, Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::values::responses::{Defect, InvalidResponse};
 use perjury_report::catalogue::brokers;
 use perjury_report::words;
@@ -17,7 +17,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

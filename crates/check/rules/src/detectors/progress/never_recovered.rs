@@ -9,7 +9,7 @@ use super::durations::ns;
 use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::recovery::elections::ms;
 use perjury_model::recovery::stalls::listed_from;
 use perjury_report::catalogue::availability;
@@ -20,7 +20,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

@@ -9,7 +9,7 @@ use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use crate::sentences::stalls::{control_in_words, requests_in_words, stall_sentence};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::recovery::stalls::{Stalled, refusal, stalls};
 use perjury_model::values::recovery::Task;
 use perjury_report::catalogue::recovery::{
@@ -22,7 +22,7 @@ pub(crate) const PRODUCER: Rule = Rule {
     detect: of_producers,
     premises: &[],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

@@ -12,7 +12,7 @@ use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::brokers::processes::Stuck;
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_report::catalogue::brokers;
 use perjury_report::words;
 
@@ -21,7 +21,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[],
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,

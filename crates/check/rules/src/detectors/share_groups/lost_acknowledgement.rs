@@ -8,7 +8,7 @@
 use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_model::share_groups::{self, Shared};
 use perjury_report::catalogue::share;
@@ -19,7 +19,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |history| history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,

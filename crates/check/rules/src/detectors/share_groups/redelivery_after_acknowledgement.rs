@@ -12,7 +12,7 @@ use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::excuses::excuse::{Excuse, Need};
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::Premise;
 use perjury_model::share_groups::{self, late_delivery};
 use perjury_model::values::Claim;
@@ -26,7 +26,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |history| history.is_printed() || history.has_deliveries(),
     confirmation: Confirmation::None,
     damage: Damage::Other,

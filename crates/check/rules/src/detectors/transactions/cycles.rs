@@ -19,7 +19,7 @@ use crate::context::Context;
 use crate::names;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_linear::Budget;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::options::Contract;
 use perjury_model::records::{Doubts, Premise};
 use perjury_report::catalogue::{self, Clause, Entry};
@@ -40,7 +40,7 @@ pub(crate) fn rule(entry: &'static Entry) -> Rule {
         } else {
             Clock::None
         },
-        faults_since: Since::FirstUse,
+        rests_on: Basis::Group,
         applies_to: |_| true,
         confirmation: Confirmation::None,
         damage: Damage::Other,

@@ -24,7 +24,7 @@ use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::consumers::expiry::{expired, is_moved};
 use perjury_model::executions::traces::outcome;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::{Premise, Sign, Slot};
 use perjury_model::rows::{Offsets, asked_offsets};
 use perjury_model::values::{IsolationLevel, KeyId, Kind, Scalar};
@@ -44,7 +44,7 @@ pub(crate) const RULE: Rule = Rule {
         Premise::Values,
     ],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Group,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,

@@ -15,7 +15,7 @@ use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::{Excuse, Lookalike};
 use perjury_model::excuses::writes::{Writer, failed_read};
 use perjury_model::executions::traces::outcome;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::{Premise, Sign, Slot};
 use perjury_model::values::{Claim, KeyId, Kind, MopRef};
 use perjury_report::catalogue::transactions;
@@ -27,7 +27,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Exposed,

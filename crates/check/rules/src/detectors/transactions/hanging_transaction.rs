@@ -23,7 +23,7 @@ use perjury_model::cold::Order;
 use perjury_model::consumers::observed::Committed;
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::{Excuse, Need};
-use perjury_model::logs::scope::{Scope, Since};
+use perjury_model::logs::scope::{Basis, Scope};
 use perjury_model::rows::{Dump, Ends, HIGH_WATERMARK, LAST_STABLE, Recorder};
 use perjury_model::settings::risks::Rows;
 use perjury_model::values::Claim;
@@ -37,7 +37,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Other,
@@ -147,15 +147,16 @@ fn forgotten_by_coordinator(ctx: &Context<'_>, row: usize) -> Option<Excuse> {
     ctx.promises.under(terms).lost_storage()
 }
 
-/// The failover that may have kept a transaction open for longer than `limit` after it was seen in this row. Perjury's own runs wait for
-/// the cluster to recover instead.
-fn hindrance(ctx: &Context<'_>, key: &str, seen: usize, limit: i64) -> Option<Excuse> {
+/// The failover that may have kept a transaction open for longer than `limit` between two rows. One at the beginning explains nothing if
+/// it stayed open for as long again afterwards. Perjury's own runs wait for the cluster to recover instead.
+fn hindrance(ctx: &Context<'_>, key: &str, rows: [usize; 2], limit: i64) -> Option<Excuse> {
     if ctx.history.recorder == Recorder::Perjury {
         return None;
     }
-    let from = ctx.history.time(seen)?;
-    let failover =
-        ctx.cluster.any_failover(key, Period { from, to: from.saturating_add(limit) })?;
+    let during =
+        |from: i64| ctx.cluster.any_failover(key, Period { from, to: from.saturating_add(limit) });
+    let failover = during(ctx.history.time(rows[0])?)?;
+    during(ctx.history.time(rows[1])?.saturating_sub(limit))?;
     Some(Excuse::unspecified(FAULT, Event::Failover(failover)))
 }
 
@@ -176,8 +177,9 @@ fn in_answers<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
                 let (Some(from), Some(to)) = times else { continue };
                 let stood = to.saturating_sub(from);
                 if stood > limit && !is_reported {
+                    let rows = [first.row, ends.invoked];
                     let hindrance =
-                        hindrance(ctx, &ends.key, first.row, declared.map_or(stood, self::limit));
+                        hindrance(ctx, &ends.key, rows, declared.map_or(stood, self::limit));
                     since.insert(
                         &ends.key,
                         if hindrance.is_some() { (ends, false) } else { (first, true) },
@@ -237,7 +239,7 @@ fn in_groups<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
             continue;
         }
         let excuse = if let Some(hindrance) =
-            hindrance(ctx, &at.1, first.row, declared.map_or(stood, limit))
+            hindrance(ctx, &at.1, [first.row, last.invoked], declared.map_or(stood, limit))
         {
             Some(hindrance)
         } else if declared.is_none() && stood <= limit(TIMEOUT_MAX_MS) {

@@ -12,7 +12,7 @@ use crate::rule::{Clock, Confirmation, Definite, Rule};
 use perjury_model::excuses::event::Event;
 use perjury_model::excuses::excuse::Excuse;
 use perjury_model::excuses::writes::own_read;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::{Premise, Slot};
 use perjury_model::rows::Op;
 use perjury_model::values::{Claim, IsolationLevel, KeyId, MopRef};
@@ -23,7 +23,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::OwnValues, Premise::Values],
     clock: Clock::None,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,

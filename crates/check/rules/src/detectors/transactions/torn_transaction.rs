@@ -9,7 +9,7 @@ use crate::case::{About, Case, Cases, Damage, Description, Particulars, Record, 
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::fates::losses::excuse;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::records::{OF_LOSS, Slot};
 use perjury_model::values::KeyId;
 use perjury_report::catalogue::transactions;
@@ -20,7 +20,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: OF_LOSS,
     clock: Clock::None,
-    faults_since: Since::Operations,
+    rests_on: Basis::Operations,
     applies_to: |_| true,
     confirmation: Confirmation::Specification,
     damage: Damage::Missing,

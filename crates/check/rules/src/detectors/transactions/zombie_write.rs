@@ -11,12 +11,12 @@ use crate::case::{Case, Cases, Damage, Description, Tally};
 use crate::context::Context;
 use crate::rule::{Clock, Confirmation, Rule};
 use perjury_model::cold::Gather;
-use perjury_model::logs::scope::Since;
+use perjury_model::logs::scope::Basis;
 use perjury_model::points::{Points, figure};
 use perjury_model::producers::excuses::expired;
 use perjury_model::producers::inits::Init;
 use perjury_model::records::Premise;
-use perjury_model::rows::Op;
+use perjury_model::rows::{Op, was_fenced};
 use perjury_model::values::{MopRef, Process};
 use perjury_report::catalogue::transactions;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ pub(crate) const RULE: Rule = Rule {
     detect,
     premises: &[Premise::Logs, Premise::Values],
     clock: Clock::Operations,
-    faults_since: Since::FirstUse,
+    rests_on: Basis::Log,
     applies_to: |_| true,
     confirmation: Confirmation::None,
     damage: Damage::Exposed,
@@ -51,24 +51,33 @@ fn only_ids<'a>(all: &'a BTreeMap<&str, Inits>) -> BTreeMap<u32, Option<&'a Init
     only
 }
 
-/// The takeover that fenced this process's operation, invoked at this row and completed at `row`.
+/// The takeover that fenced this process's operation, invoked at this row and completed at `row`: one before the row `by`, or before its
+/// commit was invoked.
 fn fenced(
     ctx: &Context<'_>,
     inits: &Inits,
     process: u32,
     (invoked, row): (usize, usize),
+    by: usize,
 ) -> Option<Init> {
     let own = inits.all().exactly(PROCESS, process).below(INVOKED, invoked).greatest(ROW)?;
     let commit = ctx.history.commit_at(row);
     let later = || inits.all().above(INVOKED, own.row);
-    let before = [Some(later().below(ROW, invoked)), commit.map(|at| later().below(TIME, at))];
+    let before = [Some(later().below(ROW, by)), commit.map(|at| later().below(TIME, at))];
     let others =
         before.iter().flatten().filter_map(|all| all.least_that(ROW, |i| i.process != process));
     others.min_by_key(|i| i.row).copied()
 }
 
-/// The completions of the operations that replaced producers tried, each with the takeover that fenced it.
-pub fn attempts(ctx: &Context<'_>) -> Vec<(usize, Init)> {
+/// How many operations replaced producers tried. A transaction that was refused after a takeover counts although it began before: it
+/// would have gone on to its commit.
+pub fn occasions(ctx: &Context<'_>) -> usize {
+    attempts(ctx, &|row| was_fenced(ctx.history, row)).len()
+}
+
+/// The completions of the operations that replaced producers tried, each with the takeover that fenced it. That may be during the
+/// operation if it `was_refused`.
+fn attempts(ctx: &Context<'_>, was_refused: &dyn Fn(usize) -> bool) -> Vec<(usize, Init)> {
     if ctx.inits.values().all(|inits| inits.len() < 2) {
         return Vec::new();
     }
@@ -94,7 +103,8 @@ pub fn attempts(ctx: &Context<'_>) -> Vec<(usize, Init)> {
             None => None,
         };
         let Some(inits) = inits else { continue };
-        suspects.extend(fenced(ctx, inits, process, (invoked, i)).map(|by| (i, by)));
+        let by = if was_refused(i) { i } else { invoked };
+        suspects.extend(fenced(ctx, inits, process, (invoked, i), by).map(|init| (i, init)));
     }
     suspects
 }
@@ -103,7 +113,7 @@ fn detect<'c>(ctx: &'c Context<'c>) -> Cases<'c> {
     let mut tally = Tally::new();
     let counts =
         |mop| matches!(mop, MopRef::Send { key, .. } if !ctx.around.is_recreated(&ctx.key(key)));
-    for (i, by) in attempts(ctx) {
+    for (i, by) in attempts(ctx, &|_| false) {
         let read = ctx.index.read_of(i);
         // What it wrote before the takeover may be read although it was aborted. That is an aborted read, and no commit.
         let is_committed = |row: usize| by.row < row && ctx.index.must_have_committed(i);
