@@ -206,6 +206,27 @@ fn an_open_case_leaves_its_promise_untested() {
 }
 
 #[test]
+fn a_transaction_that_a_takeover_gets_refused_tests_fencing() {
+    let fencing = |code: &str| {
+        let row = |process: u32, kind: &str, f: &str| json!({"process": process, "type": kind, "f": f, "transactional_id": "a"});
+        let mut all = vec![
+            row(0, "invoke", "init-transactions"),
+            row(0, "ok", "init-transactions"),
+            row(0, "invoke", "txn"),
+            row(1, "invoke", "init-transactions"),
+            row(0, "fail", "txn"),
+            row(1, "ok", "init-transactions"),
+        ];
+        [2, 4].into_iter().for_each(|at| all[at]["value"] = json!([["send", "t-0", 9]]));
+        all[4]["error"] = json!({"code": code});
+        all.extend(rows(&[(1, "txn", "ok", sends(&[2, 3])), (2, "poll", "ok", poll(&[2, 3]))]));
+        let settings = json!({"transactional": true, "isolation_level": "read_committed"});
+        support::judge(&history_of(&settings, all)).promises[Promise::Fencing].word()
+    };
+    assert_eq!(["INVALID_PRODUCER_EPOCH", "aborted"].map(fencing), ["kept", "not tested"]);
+}
+
+#[test]
 fn a_late_end_txn_tests_atomicity_only_with_kip_890_and_inside_a_later_transaction() {
     let under = |f: &str, version: i16, arrived_ms: i64| {
         let fault = |phase: &str| {

@@ -51,25 +51,26 @@ fn only_ids<'a>(all: &'a BTreeMap<&str, Inits>) -> BTreeMap<u32, Option<&'a Init
     only
 }
 
-/// The takeover that fenced this process's operation, invoked at this row and completed at `row`: one before the row `by`, or before its
-/// commit was invoked.
+/// The takeover that fenced this process's operation, invoked at this row and completed at `row`. If the operation `was_refused`,
+/// the takeover need only have begun by then: it raises the epoch before it returns.
 fn fenced(
     ctx: &Context<'_>,
     inits: &Inits,
     process: u32,
     (invoked, row): (usize, usize),
-    by: usize,
+    was_refused: bool,
 ) -> Option<Init> {
     let own = inits.all().exactly(PROCESS, process).below(INVOKED, invoked).greatest(ROW)?;
     let commit = ctx.history.commit_at(row);
     let later = || inits.all().above(INVOKED, own.row);
-    let before = [Some(later().below(ROW, by)), commit.map(|at| later().below(TIME, at))];
+    let first = if was_refused { later().below(INVOKED, row) } else { later().below(ROW, invoked) };
+    let before = [Some(first), commit.map(|at| later().below(TIME, at))];
     let others =
         before.iter().flatten().filter_map(|all| all.least_that(ROW, |i| i.process != process));
     others.min_by_key(|i| i.row).copied()
 }
 
-/// How many operations replaced producers tried. A transaction that was refused after a takeover counts although it began before: it
+/// How many operations replaced producers tried. A transaction that was refused during a takeover counts although it began before: it
 /// would have gone on to its commit.
 pub fn occasions(ctx: &Context<'_>) -> usize {
     attempts(ctx, &|row| was_fenced(ctx.history, row)).len()
@@ -103,8 +104,9 @@ fn attempts(ctx: &Context<'_>, was_refused: &dyn Fn(usize) -> bool) -> Vec<(usiz
             None => None,
         };
         let Some(inits) = inits else { continue };
-        let by = if was_refused(i) { i } else { invoked };
-        suspects.extend(fenced(ctx, inits, process, (invoked, i), by).map(|init| (i, init)));
+        suspects.extend(
+            fenced(ctx, inits, process, (invoked, i), was_refused(i)).map(|init| (i, init)),
+        );
     }
     suspects
 }
