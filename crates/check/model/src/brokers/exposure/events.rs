@@ -124,10 +124,15 @@ fn affected(terms: &Terms<'_>, fault: &Fault, lasts: bool) -> Option<Affected> {
         let has_recovered = term.node.and_then(recovered).is_some_and(|time| time < term.seen);
         term.is_hit_by(fault) && !is_replaced && !has_recovered
     };
-    let before_recovery = later.iter().take_while(|term| term.period().from <= all_recovered);
-    let mut own = before_recovery.filter(is_affected);
+    // Both ends are searched from outside, since a broker that is never seen to recover has all later terms.
+    let is_before = |term: &&Term| term.period().from <= all_recovered;
+    let count = match all_recovered {
+        i64::MAX => later.len(),
+        _ => later.iter().take_while(is_before).count(),
+    };
+    let mut own = later[..count].iter().filter(is_affected);
     let first = own.next()?;
-    let last = own.last().unwrap_or(first);
+    let last = own.next_back().unwrap_or(first);
     let taken_over = last.began.filter(|_| last.seen > period.from).map(|one| one.period.to);
     Some(Affected {
         from: first.period().from,
