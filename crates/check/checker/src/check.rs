@@ -6,7 +6,7 @@ use crate::guesses::{self, Guess};
 use crate::ledger::DamagedRecord;
 use crate::listed::Checked;
 use crate::options::Options;
-use crate::report::{ContractReport, Report};
+use crate::report::{Cases, ContractReport, Report};
 use crate::subject::Subject;
 use crate::verdict::Outcome;
 use perjury_history::printed::FileAccount;
@@ -37,11 +37,10 @@ pub fn check_within(history: &History, options: &Options, budget: &mut dyn Budge
 
 /// The report, with the cases that it lists.
 pub(crate) fn checked(history: &History, options: &Options, budget: &mut dyn Budget) -> Checked {
-    if let Some(report) = of_effects(history, options) {
-        return report.into();
-    }
-    guesses::avoid(history, options, &mut |history, guess| {
-        run(history, options, RULES, guess, budget)
+    of_effects(history, options).unwrap_or_else(|| {
+        guesses::avoid(history, options, &mut |history, guess| {
+            run(history, options, RULES, guess, budget)
+        })
     })
 }
 
@@ -85,7 +84,7 @@ fn run(
     // Model: what happened in the cluster.
     let (model, overview) = subject.reconstruct(&fit, asked);
     let Some(model) = &model else {
-        return conclusion::of_other(&subject, &fit, overview, asked, guess.claim, budget).into();
+        return conclusion::of_other(&subject, &fit, overview, asked, guess.claim, budget);
     };
 
     // Cases and judgement: each rule runs once, beside the search for cycles, and each case gets a ruling.
@@ -124,20 +123,22 @@ pub(crate) fn with_judged_cases<T>(
 }
 
 /// The report on an application, on two sides or on sequences of requests, if the history is of such.
-fn of_effects(history: &History, options: &Options) -> Option<Report> {
+fn of_effects(history: &History, options: &Options) -> Option<Checked> {
     let max = options.examples_max;
     let sides = || {
         let claims = Claims::of(&history.header).assuming(&options.assumed);
-        let mut report = perjury_app_checker::check_sides(history, &claims, &options.rules, max)?;
+        let (mut report, cases) =
+            perjury_app_checker::check_sides(history, &claims, &options.rules, max)?;
         report.findings = conclusion::unexamined(&report);
-        Some(report)
+        Some((report, cases))
     };
     let sequences = || perjury_sequences::check(history, &options.rules, system(history));
-    let report = perjury_app_checker::check(history, &options.rules, max)
-        .or_else(sides)
-        .or_else(sequences)?;
+    // `rows_showing` finds the proofs of these two.
+    let whole = perjury_app_checker::check(history, &options.rules, max).or_else(sequences);
+    let (report, cases) = whole.map(|report| (report, Cases::new())).or_else(sides)?;
     let contract = ContractReport { options: options.words(), ..report.contract.clone() };
-    Some(Report { contract, files: FileAccount::all(&history.header), ..report })
+    let report = Report { contract, files: FileAccount::all(&history.header), ..report };
+    Some(Checked::of_other(report, cases))
 }
 
 /// The rows that prove an anomaly of an application or of sequences of requests. A trial proves something only as a whole, and a sequence

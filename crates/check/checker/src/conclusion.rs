@@ -6,7 +6,7 @@ use crate::ledger::{Fates, Ledger};
 use crate::listed::Checked;
 use crate::options::{Model, Options};
 use crate::report::{
-    Anomaly, Availability, ContractReport, Counts, Judgement, RealtimeLag, Report, Verdict,
+    Anomaly, Availability, Cases, ContractReport, Counts, Judgement, RealtimeLag, Report, Verdict,
 };
 use crate::subject::{Fit, Overview, Subject};
 use crate::verdict::answer::{self, Allowances};
@@ -109,7 +109,10 @@ pub(crate) fn of_kafka(
             ..examples::anomaly(analysis, judged)
         };
         report.anomalies.insert(judged.name().into(), anomaly);
-        cases.insert(judged.name(), listed.into_iter().map(|one| one.description.into()).collect());
+        cases.insert(
+            judged.name().to_owned(),
+            listed.into_iter().map(|one| one.description.into()).collect(),
+        );
     }
     let writer = SummaryWriter { outage, ..writer(subject, asked, &allowances) };
     Checked::new(finish(subject, Model::Kafka, Some(ctx), report, coverage, &writer), cases)
@@ -123,19 +126,15 @@ pub(crate) fn of_other(
     asked: &Options,
     guess: Option<(Claim, &str)>,
     budget: &mut dyn Budget,
-) -> Report {
+) -> Checked {
     let Overview { counts, mut coverage, .. } = overview;
     let mut report = blank(subject, fit.model, counts, &coverage, asked);
-    judge_other(subject, fit, budget, &mut report, &mut coverage);
+    let mut cases = Cases::new();
+    judge_other(subject, fit, budget, (&mut report, &mut cases), &mut coverage);
     guess.inspect(|&(claim, why)| coverage.waits_for(claim.into(), why.into()));
-    finish(
-        subject,
-        fit.model,
-        None,
-        report,
-        coverage,
-        &writer(subject, asked, &Allowances::default()),
-    )
+    let allowances = Allowances::default();
+    let writer = writer(subject, asked, &allowances);
+    Checked::of_other(finish(subject, fit.model, None, report, coverage, &writer), cases)
 }
 
 /// Has the checker of the history's model fill in the report.
@@ -143,7 +142,7 @@ fn judge_other(
     subject: &Subject<'_>,
     fit: &Fit,
     budget: &mut dyn Budget,
-    report: &mut Report,
+    (report, cases): (&mut Report, &mut Cases),
     coverage: &mut CoverageCheck,
 ) {
     let Subject { raw: history, options, .. } = subject;
@@ -159,10 +158,10 @@ fn judge_other(
             return report.analyses.extend(names.map(|name| (name.to_owned(), Verdict::Unknown)));
         }
         Model::Transactions(workload) => coverage.guarded(workload.as_str(), || {
-            general::transactions(history, workload, options, budget, report)
+            general::transactions(history, workload, options, budget, (report, cases))
         }),
         Model::Linearizable(name) => coverage.guarded("linearizability", || {
-            general::decide(history, name, &subject.contract(), budget, options, report)
+            general::decide(history, name, &subject.contract(), budget, options, (report, cases))
         }),
     };
     open.into_iter().flatten().for_each(|reason| coverage.reason(&reason.code, reason.message));

@@ -1,7 +1,7 @@
 //! Which model a history is judged by, and what that model cannot judge. `perjury_objects` checks the histories that are not Kafka's.
 
 use crate::options::{Model, Options};
-use crate::report::{ReasonDetail, Report};
+use crate::report::{Cases, ReasonDetail, Report};
 use crate::{catalogue, words};
 use perjury_history::{Claims, F, History, Kind, wellformed};
 use perjury_linear::Budget;
@@ -150,7 +150,7 @@ pub(crate) fn decide(
     judge: &Judge<'_>,
     budget: &mut dyn Budget,
     options: &Options,
-    report: &mut Report,
+    result: (&mut Report, &mut Cases),
 ) -> Vec<ReasonDetail> {
     let object = match options.model {
         Some(_) => Object::Chosen(model),
@@ -158,7 +158,7 @@ pub(crate) fn decide(
     };
     let asked = asked(history, options);
     let rule = judge.rule(&catalogue::models::NONLINEARIZABLE).rule;
-    perjury_objects::check_objects(history, object, &asked, rule, budget, report)
+    perjury_objects::check_objects(history, object, &asked, rule, budget, result)
 }
 
 /// Looks for anomalies of transactions and puts them into the report. Returns what is undecided.
@@ -167,7 +167,7 @@ pub(crate) fn transactions(
     workload: Workload,
     options: &Options,
     budget: &mut dyn Budget,
-    report: &mut Report,
+    result: (&mut Report, &mut Cases),
 ) -> Vec<ReasonDetail> {
-    perjury_objects::check_transactions(history, workload, &asked(history, options), budget, report)
+    perjury_objects::check_transactions(history, workload, &asked(history, options), budget, result)
 }

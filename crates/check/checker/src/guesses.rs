@@ -55,8 +55,10 @@ fn of_failures(
     }
     let claims = Claims::of(&history.header).assuming(&options.assumed);
     let rows = Vec::from_iter(errors::doubtful_failures(history, claims));
-    let cited =
-        report.violations().flat_map(|(name, _)| checked.cases(name)).flat_map(|one| one.rows);
+    let cited = report
+        .violations()
+        .flat_map(|(name, _)| checked.cases(name))
+        .flat_map(|one| one.rows.iter().copied());
     let Some(row) =
         cited.filter(|op| rows.binary_search(op).is_ok()).chain(rows.iter().copied()).next()
     else {

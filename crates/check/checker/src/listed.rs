@@ -1,15 +1,14 @@
 //! The cases that a report lists, as shrinking and the choice between guesses compare them.
 
-use crate::report::{Example, Report};
+use crate::report::{Case, Cases, Report};
 use perjury_history::Scalar;
 use perjury_rules::case::{Description, Particulars};
-use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// A report, with the cases from which its examples were written.
 pub(crate) struct Checked {
     pub(crate) report: Report,
-    cases: BTreeMap<&'static str, Vec<ListedCase>>,
+    cases: BTreeMap<String, Vec<ListedCase>>,
 }
 
 /// What tells a case from the others of its anomaly.
@@ -27,23 +26,31 @@ pub(crate) struct ListedCase {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Observed {
     Kafka(Particulars),
-    Other(Vec<Option<Value>>),
+    Other(Vec<String>),
 }
 
 impl Checked {
-    pub(crate) fn new(report: Report, cases: BTreeMap<&'static str, Vec<ListedCase>>) -> Self {
+    pub(crate) fn new(report: Report, cases: BTreeMap<String, Vec<ListedCase>>) -> Self {
         Checked { report, cases }
     }
 
     /// The listed cases of an anomaly, in the order of its examples.
-    pub(crate) fn cases(&self, anomaly: &str) -> Vec<ListedCase> {
-        self.cases.get(anomaly).cloned().unwrap_or_else(|| of_other_checker(&self.report, anomaly))
+    pub(crate) fn cases(&self, anomaly: &str) -> &[ListedCase] {
+        self.cases.get(anomaly).map_or(&[], Vec::as_slice)
+    }
+
+    /// The result of a check that is not about one Kafka cluster.
+    pub(crate) fn of_other(report: Report, cases: Cases) -> Self {
+        let listed =
+            |(name, all): (String, Vec<Case>)| (name, all.into_iter().map(Into::into).collect());
+        Checked::new(report, cases.into_iter().map(listed).collect())
     }
 }
 
-impl From<Report> for Checked {
-    fn from(report: Report) -> Self {
-        Checked::new(report, BTreeMap::new())
+impl From<Case> for ListedCase {
+    fn from(Case { key, offset, value, ops, observed }: Case) -> Self {
+        let rows = ops.into_iter().filter_map(|op| usize::try_from(op).ok()).collect();
+        ListedCase { key, value, offset, rows, observed: Observed::Other(observed) }
     }
 }
 
@@ -69,27 +76,5 @@ impl From<Description> for ListedCase {
             rows: case.operations,
             observed: Observed::Kafka(lasting),
         }
-    }
-}
-
-/// The cases of a checker of other systems than Kafka. Its only result is its report.
-pub(crate) fn of_other_checker(report: &Report, anomaly: &str) -> Vec<ListedCase> {
-    const FACTS: [&str; 4] = ["values", "offsets", "rule", "attempts"];
-    let case = |example: &Example| ListedCase {
-        key: example.key.clone(),
-        value: example.value.clone(),
-        offset: example.offset,
-        rows: example.ops.iter().filter_map(|op| usize::try_from(*op).ok()).collect(),
-        observed: Observed::Other(FACTS.map(|name| example.more.get(name).map(bare)).into()),
-    };
-    report.anomalies.get(anomaly).iter().flat_map(|found| &found.examples).map(case).collect()
-}
-
-/// Keeps only the final states of a search's attempts: the rest refers to rows.
-fn bare(value: &Value) -> Value {
-    let states = value.as_array().map(|items| items.iter().filter_map(|i| i.get("state")));
-    match states.map(|s| s.cloned().collect::<Vec<Value>>()) {
-        Some(states) if !states.is_empty() => Value::Array(states),
-        _ => value.clone(),
     }
 }

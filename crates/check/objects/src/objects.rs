@@ -9,7 +9,9 @@ use perjury_linear::Budget;
 use perjury_linear::outcome::{Attempt, Violation};
 use perjury_report::catalogue::models::NONLINEARIZABLE;
 use perjury_report::phrases;
-use perjury_report::report::{Anomaly, Example, Judgement, ReasonDetail, Report, Verdict};
+use perjury_report::report::{
+    Anomaly, Case, Cases, Example, Judgement, ReasonDetail, Report, Verdict,
+};
 use perjury_report::words::{self, capital};
 use serde_json::{Map, Value, json};
 
@@ -44,7 +46,7 @@ pub fn check_objects(
     asked: &Asked<'_>,
     rule: String,
     budget: &mut dyn Budget,
-    report: &mut Report,
+    (report, listed): (&mut Report, &mut Cases),
 ) -> Vec<ReasonDetail> {
     let is_strict = |model: &String| elle::canonical_model(model) == Some("strict-serializable");
     let is_asked = asked.consistency_models.iter().any(is_strict);
@@ -67,7 +69,13 @@ pub fn check_objects(
                  queue."
                     .into(),
             );
-            return check_transactions(history, Workload::TotalQueue, asked, budget, report);
+            return check_transactions(
+                history,
+                Workload::TotalQueue,
+                asked,
+                budget,
+                (report, listed),
+            );
         }
     }
     report.contract.name = "consistency".into();
@@ -79,7 +87,8 @@ pub fn check_objects(
     let is_blind = !is_open && !linearizable::has_answer(history, model);
     let mut verdict = if is_open || is_blind { Verdict::Unknown } else { Verdict::Valid };
     if outcome.violations().next().is_some() && asked.rules.looks_for(NONLINEARIZABLE.name) {
-        let mut anomaly = anomaly(history, &outcome, asked.examples_max, rule);
+        let (cases, mut anomaly) = anomaly(history, &outcome, asked.examples_max, rule);
+        listed.insert(NONLINEARIZABLE.name.into(), cases);
         if !is_asked {
             anomaly.rule = format!("{} was asked for, not linearizability.", capital(&models));
             (anomaly.judgement, anomaly.violations) = (Judgement::Unspecified, 0);
@@ -127,13 +136,18 @@ fn found_nil(history: &History, model: ModelName, outcome: &Outcome) -> Option<S
 }
 
 /// The violations as one anomaly that `rule` prohibits.
-fn anomaly(history: &History, outcome: &Outcome, examples_max: usize, rule: String) -> Anomaly {
+fn anomaly(
+    history: &History,
+    outcome: &Outcome,
+    examples_max: usize,
+    rule: String,
+) -> (Vec<Case>, Anomaly) {
     let count = outcome.violations().count() as u64;
     let shown = outcome.violations().take(examples_max);
-    let mut examples: Vec<Example> =
-        shown.map(|(object, violation)| example(history, object, violation)).collect();
+    let (cases, mut examples): (_, Vec<Example>) =
+        shown.map(|(object, violation)| case(history, object, violation)).unzip();
     examples.iter_mut().for_each(Example::abridge);
-    Anomaly {
+    let anomaly = Anomaly {
         count,
         violations: count,
         judgement: Judgement::Violation,
@@ -143,7 +157,8 @@ fn anomaly(history: &History, outcome: &Outcome, examples_max: usize, rule: Stri
         places: phrases::ranked(phrases::places_of(examples.iter()), count),
         examples,
         harmless: false,
-    }
+    };
+    (cases, anomaly)
 }
 
 /// How much of the longest linearizable prefix a report lists: its end, where the violation is.
@@ -178,7 +193,7 @@ fn attempt(attempt: &Attempt) -> Value {
     json!({ "tail": tail.collect::<Vec<_>>(), "state": attempt.state, "why": attempt.why })
 }
 
-fn example(history: &History, object: &ObjectOutcome, violation: &Violation) -> Example {
+fn case(history: &History, object: &ObjectOutcome, violation: &Violation) -> (Case, Example) {
     let refs = std::iter::once(&violation.op).chain(&violation.others);
     let mut more = Map::new();
     more.insert("rule".into(), json!(violation.rule));
@@ -194,11 +209,14 @@ fn example(history: &History, object: &ObjectOutcome, violation: &Violation) -> 
         sentence.push('.');
     }
     sentence.push_str(&prefix(violation));
-    Example {
-        sentence,
+    // The rest of an attempt refers to rows.
+    let states = violation.attempts.iter().map(|attempt| attempt.state.clone());
+    let case = Case {
         key: object.key.as_ref().map(ToString::to_string),
         ops: refs.map(|op| op.ret.unwrap_or(op.invoke)).collect(),
-        more,
-        ..Example::default()
-    }
+        observed: [violation.rule.to_owned()].into_iter().chain(states).collect(),
+        ..Case::default()
+    };
+    let example = case.example(sentence, more);
+    (case, example)
 }

@@ -5,7 +5,9 @@ use crate::elle::{self, GeneralExample, GeneralReason, GeneralReport, GeneralVer
 use perjury_history::History;
 use perjury_linear::Budget;
 use perjury_report::catalogue;
-use perjury_report::report::{Anomaly, Example, Judgement, ReasonDetail, Report, Verdict};
+use perjury_report::report::{
+    Anomaly, Case, Cases, Example, Judgement, ReasonDetail, Report, Verdict,
+};
 use perjury_report::words::{self, capital};
 use serde_json::{Map, json};
 
@@ -15,7 +17,7 @@ pub fn check_transactions(
     workload: Workload,
     options: &Asked<'_>,
     budget: &mut dyn Budget,
-    report: &mut Report,
+    (report, listed): (&mut Report, &mut Cases),
 ) -> Vec<ReasonDetail> {
     let asked = elle::Options {
         workload: Some(workload),
@@ -47,6 +49,7 @@ pub fn check_transactions(
             (_, false) => format!("{asked_for} does not exclude it."),
         };
         let title = catalogue::of_objects(catalogue::entry(&name).map_or(&name, |e| e.title));
+        let (cases, examples) = anomaly.examples.into_iter().map(transaction_case).unzip();
         let mut anomaly = Anomaly {
             count: anomaly.count,
             violations: if anomaly.prohibited { anomaly.count } else { 0 },
@@ -58,11 +61,12 @@ pub fn check_transactions(
             rule,
             title,
             analysis: workload.as_str().into(),
-            examples: anomaly.examples.into_iter().map(transaction_example).collect(),
+            examples,
             places: Vec::new(),
             harmless: false,
         };
         anomaly.examples.iter_mut().for_each(Example::abridge);
+        listed.insert(name.clone(), cases);
         report.anomalies.insert(name, anomaly);
     }
     let levels = found.not.iter().chain(&found.also_not);
@@ -129,17 +133,10 @@ fn levels_note(not: &[&str], strongest: &[&str]) -> Option<String> {
     (!not.is_empty()).then(|| format!("{refuted} {left}."))
 }
 
-fn transaction_example(example: GeneralExample) -> Example {
-    let mut more = Map::new();
-    if !example.steps.is_empty() {
-        more.insert("steps".into(), json!(example.steps));
-    }
-    Example {
-        sentence: example.sentence,
-        key: example.key,
-        value: example.value.map(Into::into),
-        ops: example.ops,
-        more,
-        ..Example::default()
-    }
+fn transaction_case(found: GeneralExample) -> (Case, Example) {
+    let GeneralExample { sentence, key, value, ops, steps } = found;
+    let more = (!steps.is_empty()).then(|| ("steps".to_owned(), json!(steps)));
+    let case = Case { key, value: value.map(Into::into), ops, ..Case::default() };
+    let example = case.example(sentence, Map::from_iter(more));
+    (case, example)
 }

@@ -108,10 +108,13 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
 fn summary(small: &Shrunk, whole: &History) -> String {
     let how = match small.minimal {
         true => "none of them can be left out",
+        false if small.is_stopped => {
+            "the time limit was reached before proving that none of them can be left out"
+        }
         false if small.anomaly == "impossible-answer" => {
             "only the operations after it can be left out"
         }
-        false => "the time limit was reached before proving that none of them can be left out",
+        false => "they are one trial or one sequence, which proves it only as a whole",
     };
     format!(
         "{} of {} operations show {}; {how} ({} checks).",

@@ -62,6 +62,12 @@ impl ErrorMeaning {
     pub fn is_ambiguous_in_kafka(self) -> bool {
         matches!(self, Ambiguous | StatementTimeout)
     }
+
+    /// Whether a transaction may have committed. A client that retries a commit after a lost response may find that another producer has
+    /// taken over the transactional id, which completes the transaction as first requested (KIP-98).
+    pub fn leaves_commit_open(self) -> bool {
+        self.is_ambiguous_in_kafka() || self == Fenced
+    }
 }
 
 /// What an error concerns.
@@ -301,14 +307,6 @@ impl OpError {
 
     fn concerns(&self, wanted: Scope) -> bool {
         Words::of(self.name()).named().is_some_and(|(_, scope)| scope == wanted)
-    }
-
-    /// Whether the error leaves it unknown if a transaction committed. A client that retries a commit after a lost response may find that
-    /// another producer has taken over the transactional id, which completes the transaction as first requested (KIP-98).
-    #[must_use]
-    pub fn leaves_commit_open(&self) -> bool {
-        let meaning = self.meaning();
-        meaning.is_ambiguous_in_kafka() || meaning == Fenced
     }
 }
 

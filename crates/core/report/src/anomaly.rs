@@ -37,6 +37,33 @@ pub struct Example {
     pub finding: Option<Owner>,
 }
 
+/// What an example is written from, in the checks that have no typed cases of their own: those of other systems than Kafka, and of two
+/// sides.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Case {
+    /// The key or the topic-partition.
+    pub key: Option<String>,
+    /// The offset.
+    pub offset: Option<i64>,
+    /// The value.
+    pub value: Option<perjury_history::Scalar>,
+    /// The events that prove it.
+    pub ops: Vec<u64>,
+    /// What else tells it from the other cases of its anomaly, and stays the same when other operations are removed.
+    pub observed: Vec<String>,
+}
+
+/// The cases that a report lists, by their anomalies.
+pub type Cases = std::collections::BTreeMap<String, Vec<Case>>;
+
+impl Case {
+    /// Its example, with this sentence and these further fields.
+    pub fn example(&self, sentence: String, more: Map<String, Value>) -> Example {
+        let Case { key, offset, value, ops, .. } = self.clone();
+        Example { sentence, key, offset, value, ops, more, ..Example::default() }
+    }
+}
+
 /// The finding of an example whose anomaly is not all in one finding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]

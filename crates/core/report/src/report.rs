@@ -1,6 +1,6 @@
 //! The report: the result of a check, as data. It is deterministic to the byte and holds no timing of the check itself.
 
-pub use crate::anomaly::{Anomaly, Example, Owner};
+pub use crate::anomaly::{Anomaly, Case, Cases, Example, Owner};
 use crate::catalogue;
 use crate::finding::Finding;
 use crate::ledger::{Answer, Fates, Ledger};

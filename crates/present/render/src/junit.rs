@@ -227,3 +227,17 @@ fn element<'a>(
 fn legal(text: &str) -> String {
     inert(&plain(text)).replace(['\u{FFFE}', '\u{FFFF}'], "\u{FFFD}")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_inconclusive_run_is_skipped_with_its_reason_and_one_without_a_report_is_an_error() {
+        let of = |result| junit_of_all([(result, Origin::default())].into_iter());
+        let skipped = of(RunResult::Inconclusive("Only <another> client failed."));
+        assert!(skipped.contains(r#"skipped="1""#) && !skipped.contains("<error"), "{skipped}");
+        assert!(skipped.contains("Only &lt;another&gt; client failed."), "{skipped}");
+        assert!(of(RunResult::Unreported).contains(r#"errors="1""#));
+    }
+}

@@ -14,7 +14,7 @@ use perjury_report::ledger::{
     Answer, DamagedRecord, FateOffsets, Fates, Ledger, PartitionLedger, Place, Spans,
 };
 use perjury_report::report::{
-    Anomaly, Example, Judgement, ReasonDetail, Report, Sentence, Verdict,
+    Anomaly, Case, Cases, Judgement, ReasonDetail, Report, Sentence, Verdict,
 };
 use perjury_report::{phrases, words};
 use serde::Deserialize;
@@ -38,13 +38,14 @@ struct Comparison<'h> {
     are_ids_sound: bool,
 }
 
-/// Checks the history of two sides; `None` for any other history. The report has no findings yet.
+/// Checks the history of two sides; `None` for any other history. The report has no findings yet, and comes with the cases
+/// that it lists.
 pub fn check_sides(
     history: &History,
     claims: &Claims,
     rules: &Rules,
     examples_max: usize,
-) -> Option<Report> {
+) -> Option<(Report, Cases)> {
     let (promised, records) = (Sides::of(&history.header)?, Records::of(history));
     let sides = Comparison::of(history, &records, claims);
     let mut report = Report::blank(SIDES_MODEL, history.operations(), history.len() as u64);
@@ -53,6 +54,7 @@ pub fn check_sides(
     let warnings = Vec::<String>::deserialize(&history.header.other[SIDES]["warnings"]);
     report.notes.extend(warnings.into_iter().flatten().map(|text| format!("Warning: {text}")));
     report.notes.extend(rules.note());
+    let mut listed = Cases::new();
     let kinds: [(&Entry, bool, Harm); 4] = [
         (&MISSING_RECORD, promised.at_least_once, Harm::Missing),
         (&REPEATED_RECORD, promised.at_most_once, Harm::Repeated),
@@ -62,16 +64,17 @@ pub fn check_sides(
     for (entry, is_promised, harm) in
         kinds.into_iter().filter(|(entry, ..)| rules.looks_for(entry.name))
     {
-        let anomaly =
+        let (cases, anomaly) =
             sides.anomaly((entry, harm), (is_promised, &report.contract.name), examples_max);
         let verdict = if anomaly.violations > 0 { Verdict::Invalid } else { Verdict::Valid };
         report.analyses.insert(entry.name.into(), verdict);
+        listed.insert(entry.name.into(), cases);
         report.anomalies.extend((anomaly.count > 0).then(|| (entry.name.into(), anomaly)));
     }
     let ledger = sides.ledger();
     sides.doubt(&ledger.fates, &mut report);
     sides.conclude(ledger, rules, &mut report);
-    Some(report)
+    Some((report, listed))
 }
 
 /// The records of two sides that are missing or repeated; `None` for any other history.
@@ -182,8 +185,8 @@ impl<'h> Comparison<'h> {
         (entry, harm): (&Entry, Harm),
         (is_promised, promise): (bool, &str),
         max: usize,
-    ) -> Anomaly {
-        let (mut examples, mut places) = (Vec::new(), BTreeMap::<_, (u64, Spans)>::new());
+    ) -> (Vec<Case>, Anomaly) {
+        let (mut listed, mut places) = (Vec::new(), BTreeMap::<_, (u64, Spans)>::new());
         for fate @ Fate { sent, .. } in self.matching.fates.iter().chain(&self.matching.aborted) {
             if !self.has(fate, harm) {
                 continue;
@@ -191,22 +194,22 @@ impl<'h> Comparison<'h> {
             let (count, offsets) = places.entry(sent.key).or_default();
             *count += 1;
             sent.offset.into_iter().for_each(|offset| offsets.add(offset));
-            examples.extend((examples.len() < max.max(1)).then(|| {
+            listed.extend((listed.len() < max.max(1)).then(|| {
                 let (what, other) = self.tell(fate, harm);
-                Example {
-                    sentence: format!("Id {} {} {what}.", self.id(sent), self.place(sent)),
+                let items = [Some(*sent), fate.arrival, other];
+                let case = Case {
                     key: Some(self.history.key(sent.key).to_string()),
                     offset: sent.offset,
                     value: Some(self.history.value(sent.id)),
-                    ops: [Some(*sent), fate.arrival, other]
-                        .iter()
-                        .flatten()
-                        .map(|one| one.row as u64)
-                        .collect(),
-                    ..Example::default()
-                }
+                    ops: items.iter().flatten().map(|one| one.row as u64).collect(),
+                    observed: Vec::new(),
+                };
+                let sentence = format!("Id {} {} {what}.", self.id(sent), self.place(sent));
+                let example = case.example(sentence, serde_json::Map::new());
+                (case, example)
             }));
         }
+        let (cases, examples) = listed.into_iter().unzip();
         let count = places.values().map(|(count, _)| count).sum();
         let places = places.into_iter().map(|(key, (count, offsets))| Place {
             key: self.history.key(key).to_string(),
@@ -218,7 +221,7 @@ impl<'h> Comparison<'h> {
         } else {
             (Judgement::Allowed, "allows")
         };
-        Anomaly {
+        let anomaly = Anomaly {
             count,
             violations: if is_promised { count } else { 0 },
             judgement,
@@ -230,7 +233,8 @@ impl<'h> Comparison<'h> {
             examples,
             places: phrases::ranked(places.collect(), count),
             harmless: false,
-        }
+        };
+        (cases, anomaly)
     }
 
     /// The fate of each record, by where it was sent.

@@ -7,7 +7,6 @@ use perjury_model::Period;
 use perjury_model::rows::{
     FaultTimeline, Op, Recorder, Recording, is_client, is_intended, may_be_timeout,
 };
-use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 /// The survey of a history.
@@ -52,12 +51,9 @@ fn calm_errors(history: &Recording<'_>, around: &FaultTimeline) -> BTreeMap<Stri
     const TIMEOUT_NS: i64 = 15_000_000_000;
     let is_meant =
         |op: Op| is_asked && matches!(op, Op::Send | Op::Poll | Op::Txn | Op::ShareFetch);
-    // Interpreting an error is slow, and rows share their errors.
-    let mut timeouts = FxHashMap::default();
     for row in history.client_ops(is_meant, |kind| matches!(kind, Kind::Fail | Kind::Info)) {
         let (Some(error), Some(time)) = (history.error(row), history.time(row)) else { continue };
-        let is_timeout =
-            *timeouts.entry(history.extra_id(row)).or_insert_with(|| may_be_timeout(error));
+        let is_timeout = may_be_timeout(history, row);
         let since = if is_timeout { time.saturating_sub(TIMEOUT_NS) } else { time };
         let is_planned = history.op(row) == Op::Txn && is_intended(error);
         if !is_planned && around.cluster.faults.last_during(since, time, |_| true).is_none() {

@@ -2,8 +2,8 @@
 
 use super::ShrinkError;
 use crate::catalogue::log::IMPOSSIBLE_ANSWER;
-use crate::listed::{self, Checked, ListedCase, Observed};
-use crate::options::{Model, Options};
+use crate::listed::{Checked, ListedCase, Observed};
+use crate::options::Options;
 use crate::report::{Judgement, Report};
 use perjury_history::{History, Scalar};
 use perjury_linear::Limits;
@@ -66,12 +66,8 @@ impl Case {
         name: &str,
     ) -> Result<Self, ShrinkError> {
         let (anomaly, name) = (&report.anomalies[name], name.to_owned());
-        let listed = match report.ledger.is_some() && report.model == Model::Kafka.as_str() {
-            true => checked(history, options).cases(&name),
-            false => listed::of_other_checker(report, &name),
-        };
-        let Some(ListedCase { key, value, offset, mut rows, observed }) = listed.into_iter().next()
-        else {
+        let first = checked(history, options).cases(&name).first().cloned();
+        let Some(ListedCase { key, value, offset, mut rows, observed }) = first else {
             return Err(ShrinkError::NoCase(name));
         };
         rows.sort_unstable();
@@ -103,13 +99,13 @@ impl Case {
         let found = checked.report.anomalies.get(&self.name);
         let mut alike = checked
             .cases(&self.name)
-            .into_iter()
+            .iter()
             .filter(|one| one.key == self.key && one.value == self.value);
         found.is_some_and(|anomaly| anomaly.judgement == self.judgement)
             && match likeness {
                 Likeness::Name => true,
                 Likeness::Value => alike.next().is_some(),
-                Likeness::Same => alike.any(|one| self.is(&one, rows)),
+                Likeness::Same => alike.any(|one| self.is(one, rows)),
             }
     }
 

@@ -60,6 +60,8 @@ pub struct Shrunk {
     pub checks: u64,
     /// Whether no single operation, fault or cluster event can be removed. False when the search was stopped, or only cut the history.
     pub minimal: bool,
+    /// Whether `go_on` stopped the search.
+    pub is_stopped: bool,
 }
 
 /// Why a history cannot be shrunk.
@@ -117,20 +119,21 @@ pub fn shrink(
     go_on: &mut dyn FnMut(Progress) -> bool,
 ) -> Result<Shrunk, ShrinkError> {
     let anomaly = case::name(report, anomaly)?;
-    let (rows, events, checks, minimal) = match rows_showing(history, options, &anomaly) {
-        Some(rows) => {
-            let events = rows.iter().map(|row| history.event(*row)).collect();
-            (rows, events, 0, false)
-        }
-        None => {
-            let case = Case::of(history, report, options, &anomaly)?;
-            let mut search = Search::new(history, options, &case, go_on);
-            let rows = search.run();
-            let (checks, minimal) = (search.checks, !search.is_stopped && !case.needs_earlier);
-            let events = search.into_events(&rows);
-            (rows, events, checks, minimal)
-        }
-    };
+    let (rows, events, checks, (minimal, is_stopped)) =
+        match rows_showing(history, options, &anomaly) {
+            Some(rows) => {
+                let events = rows.iter().map(|row| history.event(*row)).collect();
+                (rows, events, 0, (false, false))
+            }
+            None => {
+                let case = Case::of(history, report, options, &anomaly)?;
+                let mut search = Search::new(history, options, &case, go_on);
+                let rows = search.run();
+                let (checks, is_stopped) = (search.checks, search.is_stopped);
+                let events = search.into_events(&rows);
+                (rows, events, checks, (!is_stopped && !case.needs_earlier, is_stopped))
+            }
+        };
     let mut small = build(header(history, report, &anomaly, &rows, minimal), &events);
     small.torn = false;
     Ok(Shrunk {
@@ -140,6 +143,7 @@ pub fn shrink(
         rows: rows.iter().map(|row| *row as u64).collect(),
         checks,
         minimal,
+        is_stopped,
     })
 }
 

@@ -23,6 +23,7 @@ mod partitions;
 mod promises;
 mod quirks;
 mod ranges;
+mod recordings;
 mod rules;
 mod shrink;
 mod sim;

@@ -36,12 +36,13 @@ impl Cluster {
     }
 
     /// The event after which a deposed or restarted leader can have answered a request, with this leader epoch if the answer has one.
-    /// If the history does not show the leaders, any failover `since` the time of what the answer lacks counts.
+    /// What the answer lacks was `sent` at one time, and known `since` another. If the history does not show the leaders, any failover
+    /// since then counts.
     #[must_use]
     pub fn former_leader(
         &self,
         partition: &str,
-        since: i64,
+        (since, sent): (i64, i64),
         request: Period,
         epoch: Option<i64>,
     ) -> Option<Failover> {
@@ -50,7 +51,7 @@ impl Cluster {
         if !exposed.is_recorded(since) {
             return self.failover(partition, period);
         }
-        exposed.former_leader(since, request, epoch).or_else(|| self.opaque_fault(period))
+        exposed.former_leader(sent.min(since), request, epoch).or_else(|| self.opaque_fault(period))
     }
 
     /// The event through which a partition's leader, a follower, or a coordinator of its transactions and groups may have failed in a period.

@@ -237,7 +237,7 @@ impl Observed {
         // A recorder may know whether a producer was fenced before it requested its commit.
         let may_commit = history.op(row) == Op::Txn
             && !history.claims.has(Claim::DefiniteFailures)
-            && history.error(row).is_some_and(OpError::leaves_commit_open);
+            && history.meaning(row).is_some_and(perjury_history::ErrorMeaning::leaves_commit_open);
         if has_failed(history, row) && !is_several && !may_commit {
             return;
         }

@@ -267,14 +267,11 @@ impl<'c> Traces<'c> {
         for ends in &ctx.ends {
             let rows = (ends.invoked, ends.row);
             let leader = |figure: usize| {
-                let request = ends.request_of(figure);
                 let end = ctx.key_named(&ends.key).zip(ends.figures[figure]);
-                let lacking = end.and_then(|(id, end)| ctx.first_sent_from(id, end));
-                let may_be_former = ctx
-                    .around
-                    .shown_former_leader(ctx.history, &ends.key, lacking, request)
-                    .is_some();
-                if may_be_former { Leader::Any } else { Leader::Current }
+                let sent = end.and_then(|(id, end)| ctx.first_sent_from(id, end));
+                let request = ends.request_of(figure).lacking(sent);
+                let former = ctx.around.shown_former_leader(ctx.history, &ends.key, request);
+                former.map_or(Leader::Current, |_| Leader::Any)
             };
             let own = match ctx.promises.isolation(ctx.history, ends.row) {
                 Some(level) => (level, leader(0)),

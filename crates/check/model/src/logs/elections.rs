@@ -59,7 +59,9 @@ impl Logs<'_> {
             return None;
         }
         let event = match self.clock_doubt {
-            Some(_) => self.around.failover(self.history, key, since, request.answered),
+            Some(_) => {
+                self.around.failover(self.history, key, since.min(request.sent), request.answered)
+            }
             None => self.around.former_leader(self.history, key, since, request),
         };
         event.map(Event::Failover)
@@ -68,14 +70,11 @@ impl Logs<'_> {
     /// Why the answer may be that of a deposed leader, also where the history does not show its leaders.
     pub fn perhaps_deposed(&self, key: &str, since: usize, request: Request) -> Option<Event> {
         let is_open = !self.shows_leaders(key, since) && !self.has_one_replica(key);
-        // What the answer lacks may be older than the row that shows it, and than a restart before that.
-        let restarted = || self.around.shown_former_leader(self.history, key, None, request);
-        let restarted = || restarted().filter(|_| !self.has_one_replica(key)).map(Event::Failover);
-        self.deposed(key, since, request).or_else(restarted).or(is_open.then_some(Event::Election))
+        self.deposed(key, since, request).or(is_open.then_some(Event::Election))
     }
 
     /// Whether the history would show every failover of a topic-partition from this row on.
-    pub fn shows_leaders(&self, key: &str, since: usize) -> bool {
+    fn shows_leaders(&self, key: &str, since: usize) -> bool {
         let time = self.history.time(since);
         time.is_some_and(|time| self.cluster.exposures.of(key).is_recorded(time))
     }

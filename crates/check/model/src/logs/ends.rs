@@ -72,7 +72,7 @@ impl Logs<'_> {
     }
 
     /// The first row in which a record was sent that some version of a log had at this offset or beyond it.
-    pub(crate) fn first_sent_from(&self, id: KeyId, offset: i64) -> Option<usize> {
+    pub fn first_sent_from(&self, id: KeyId, offset: i64) -> Option<usize> {
         let all = self.first_sends.get_or_init(|| vec![OnceLock::new(); self.index.keys_len()]);
         let key = self.index.key(id);
         let rows = all[id.index()].get_or_init(|| {

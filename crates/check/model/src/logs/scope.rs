@@ -104,10 +104,10 @@ impl Logs<'_> {
         is_it: &dyn Fn(&Exposure) -> bool,
     ) -> Option<&Exposure> {
         let exposed = self.exposed(scope.id.filter(|_| scope.reach != Reach::Commit)?);
-        let (own, earliest) = (self.span(scope.rows), self.earliest(scope, risk));
+        let (own, earliest) = (self.span(scope.rows), || self.earliest(scope, risk));
         // A record also rests on its marker, which is further on in the log.
         if self.has_markers(scope) {
-            return exposed.find(risk, earliest, is_it);
+            return exposed.find(risk, earliest(), is_it);
         }
         if !self.reaches_back(scope, risk) {
             // The removal of a record rests on later records.
@@ -120,7 +120,7 @@ impl Logs<'_> {
             let sent = self.since_sent(scope, one.lowest.max(scope.lowest()));
             (!is_recorded || sent.is_some_and(|sent| one.lasts_into(sent))) && is_it(one)
         };
-        exposed.find(risk, own, is_it).or_else(|| exposed.find(risk, earliest, took_one))
+        exposed.find(risk, own, is_it).or_else(|| exposed.find(risk, earliest(), took_one))
     }
 
     /// The last such event in the other logs that a case rests on: those of its coordinators, and with transactions every log, since

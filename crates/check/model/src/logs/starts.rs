@@ -349,10 +349,10 @@ fn may_be_the_end(ctx: &Records<'_>, (id, offset): (KeyId, i64), rows: Range<usi
         .slot_at_offset(offset)
         .filter(is_known)
         .is_some_and(|slot| ctx.was_visible(key, slot, rows.start));
-    let request = Request::between(rows.start, rows.end);
+    let request = Request::between(rows.start, rows.end).lacking(None);
     !was_there
         || ctx.begins_by_age()
-        || ctx.around.shown_former_leader(ctx.history, &ctx.key(id), None, request).is_some()
+        || ctx.around.shown_former_leader(ctx.history, &ctx.key(id), request).is_some()
 }
 
 /// Whether this row belongs to final reads during which no fault lasted and the topic-partition kept its leader.

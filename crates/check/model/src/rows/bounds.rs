@@ -32,12 +32,20 @@ pub struct Request {
     pub(crate) answered: usize,
     /// The leader epoch in its answer.
     pub(crate) epoch: Option<i64>,
+    /// The row by which all that its answer lacks had been sent.
+    pub(crate) sent: usize,
 }
 
 impl Request {
     /// One whose answer has no leader epoch.
     pub fn between(asked: usize, answered: usize) -> Request {
-        Request { asked, answered, epoch: None }
+        Request { asked, answered, epoch: None, sent: asked }
+    }
+
+    /// The request, whose answer lacks a record that was sent in this row, or at an unknown time.
+    #[must_use]
+    pub fn lacking(self, sent: Option<usize>) -> Request {
+        Request { sent: sent.unwrap_or(0), ..self }
     }
 }
 
@@ -45,7 +53,7 @@ impl Ends {
     /// The request, with the leader epoch of its answer.
     #[must_use]
     pub fn request(&self) -> Request {
-        Request { asked: self.invoked, answered: self.row, epoch: self.figures[LEADER_EPOCH] }
+        Request { epoch: self.figures[LEADER_EPOCH], ..Request::between(self.invoked, self.row) }
     }
 
     /// That for one of its figures. The last stable offset takes a request of its own, whose leader epoch is not recorded.

@@ -34,9 +34,10 @@ pub fn says_batch_expired(error: &OpError) -> bool {
     error.message.contains("ms has passed since batch creation")
 }
 
-/// Whether an operation may have waited for a timeout before it ended with this error.
-pub fn may_be_timeout(error: &OpError) -> bool {
-    leaves_open(error) || error.code == "client-stuck"
+/// Whether an operation may have waited for a timeout before it ended with the error of this row.
+pub fn may_be_timeout(history: &Recording<'_>, row: usize) -> bool {
+    history.meaning(row).is_some_and(ErrorMeaning::is_ambiguous_in_kafka)
+        || history.error(row).is_some_and(|error| error.code == "client-stuck")
 }
 
 /// Whether a workload aborted or abandoned its transaction on purpose.

@@ -76,6 +76,7 @@ pub(super) fn nature(history: &Recording<'_>, row: usize, name: &str) -> Nature 
     Nature {
         effect,
         impact: impact(name, effect),
+        cost: name.parse().ok().map(perjury_history::FaultType::cost),
         leaves_damage: corrupts(name),
         api: field("api").and_then(Value::as_str).map(str::to_owned),
         unnoticed_ns: silent_ms.unwrap_or(0).saturating_mul(1_000_000),

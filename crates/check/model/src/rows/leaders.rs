@@ -24,10 +24,10 @@ impl FaultTimeline {
         history: &Recording<'_>,
         key: &str,
         since: usize,
-        Request { asked, answered, epoch }: Request,
+        Request { asked, answered, epoch, sent }: Request,
     ) -> Option<Failover> {
-        let since = history.time(since).unwrap_or(i64::MIN);
-        self.cluster.former_leader(key, since, period(history, asked, answered), epoch)
+        let [since, sent] = [since, sent].map(|row| history.time(row).unwrap_or(i64::MIN));
+        self.cluster.former_leader(key, (since, sent), period(history, asked, answered), epoch)
     }
 
     /// Such an event during the request itself. A fault of an unknown name is none.
@@ -35,12 +35,10 @@ impl FaultTimeline {
         &self,
         history: &Recording<'_>,
         key: &str,
-        since: Option<usize>,
-        Request { asked, answered, epoch }: Request,
+        Request { asked, answered, epoch, sent }: Request,
     ) -> Option<Failover> {
-        let since = since.and_then(|row| history.time(row)).unwrap_or(i64::MIN);
-        let request = period(history, asked, answered);
-        self.cluster.exposures.of(key).former_leader(since, request, epoch)
+        let sent = history.time(sent).unwrap_or(i64::MIN);
+        self.cluster.exposures.of(key).former_leader(sent, period(history, asked, answered), epoch)
     }
 
     /// Whether every replica worked and the topic-partition kept its leader between two rows, or shortly before them.

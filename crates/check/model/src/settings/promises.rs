@@ -304,10 +304,10 @@ impl Promises {
         })
     }
 
-    /// Whether a transaction may have committed although the error of this row says that it failed. A client that retries a commit
-    /// after a lost response may find that another producer has taken over its transactional id, which completes the commit (KIP-98).
+    /// Whether a transaction may have committed although the error of this row says that it failed.
     pub(crate) fn leaves_commit_open(&self, history: &Recording<'_>, row: usize) -> bool {
-        self.leaves_open(history, row) || history.meaning(row) == Some(ErrorMeaning::Fenced)
+        self.leaves_open(history, row)
+            || history.meaning(row).is_some_and(ErrorMeaning::leaves_commit_open)
     }
 
     /// Whether a replica that is not in sync may become leader.

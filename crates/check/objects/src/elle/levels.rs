@@ -152,9 +152,8 @@ impl<'a> ProofWriter<'a> {
 
     /// Whether this refutation is a lost update that was found before.
     fn is_reported(&self, cases: &Cases) -> bool {
-        let Some(lost) = cases.found.get("lost-update") else { return false };
         let Proof::Cycle(cycle) = &self.refutation.proof else { return false };
-        lost.examples.iter().any(|e| cycle.iter().all(|d| e.ops.contains(&self.event(d.from))))
+        cases.is_lost_update(&Vec::from_iter(cycle.iter().map(|d| self.event(d.from))))
     }
 
     /// The name of the anomaly: that of the cycle, as long as it does not exclude a model that holds.

@@ -415,8 +415,7 @@ impl<'t> Lists<'t> {
         let mut groups: Vec<_> = groups.into_iter().filter(|(_, g)| g.len() > 1).collect();
         groups.sort_unstable_by(|a, b| (a.1[0], a.0.0).cmp(&(b.1[0], b.0.0)));
         for ((k, list), group) in groups {
-            cases.add("lost-update", || {
-                let ops: Vec<u64> = group.iter().map(|t| self.txns.event(*t)).collect();
+            cases.add_lost_update(group.iter().map(|t| self.txns.event(*t)).collect(), |ops| {
                 let names: Vec<String> = ops.iter().map(ToString::to_string).collect();
                 let sentence = format!(
                     "Operations {} all read key {} = {} and then appended to it.",
@@ -456,9 +455,7 @@ impl<'t> Lists<'t> {
         pairs.sort_unstable();
         for (a, b) in pairs {
             let ops = vec![self.txns.event(a), self.txns.event(b)];
-            let is_reported = cases.found.get("lost-update").is_some_and(|lost| {
-                lost.examples.iter().any(|e| ops.iter().all(|op| e.ops.contains(op)))
-            });
+            let is_reported = cases.is_lost_update(&ops);
             let common = unread[&a].iter().find(|k| unread[&b].contains(k));
             let Some(k) = common.copied().filter(|_| !is_reported) else { continue };
             cases.add("G-single", || {

@@ -318,11 +318,10 @@ impl<'t> Registers<'t> {
         let mut groups: Vec<_> = groups.into_iter().filter(|(_, g)| g.len() > 1).collect();
         groups.sort_unstable_by_key(|(at, group)| (group[0], *at));
         for (at, group) in groups {
-            cases.add("lost-update", || {
+            cases.add_lost_update(group.iter().map(|t| self.txns.event(*t)).collect(), |ops| {
                 #[expect(clippy::cast_possible_truncation, reason = "the halves of a pair")]
                 let (k, v) = ((at >> 32) as u32, at as u32);
                 let v = self.as_read(k, v);
-                let ops: Vec<u64> = group.iter().map(|t| self.txns.event(*t)).collect();
                 let names: Vec<String> = ops.iter().map(ToString::to_string).collect();
                 let sentence = format!(
                     "Operations {} all read key {} = {} and then wrote it.",

@@ -82,13 +82,39 @@ pub struct GeneralReport {
 pub(super) struct Cases {
     pub(super) examples_max: usize,
     pub(super) found: BTreeMap<String, GeneralAnomaly>,
+    /// For each event, the lost updates that it is part of, by their numbers.
+    lost_updates: BTreeMap<u64, Vec<u64>>,
     /// Notes that are not anomalies, as sentences.
     pub(super) notes: Vec<String>,
 }
 
 impl Cases {
     pub(super) fn new(examples_max: usize) -> Self {
-        Cases { examples_max, found: BTreeMap::new(), notes: Vec::new() }
+        Cases {
+            examples_max,
+            found: BTreeMap::new(),
+            lost_updates: BTreeMap::new(),
+            notes: Vec::new(),
+        }
+    }
+
+    /// Notes a lost update among these events.
+    pub(super) fn add_lost_update(
+        &mut self,
+        ops: Vec<u64>,
+        example: impl FnOnce(Vec<u64>) -> GeneralExample,
+    ) {
+        const NAME: &str = "lost-update";
+        let number = self.found.get(NAME).map_or(0, |all| all.count);
+        ops.iter().for_each(|op| self.lost_updates.entry(*op).or_default().push(number));
+        self.add(NAME, || example(ops));
+    }
+
+    /// Whether one lost update has all these events.
+    pub(super) fn is_lost_update(&self, ops: &[u64]) -> bool {
+        let of = |op: &u64| self.lost_updates.get(op).map_or(&[][..], Vec::as_slice);
+        let has_all = |number: &u64| ops.iter().all(|op| of(op).binary_search(number).is_ok());
+        ops.first().is_some_and(|first| of(first).iter().any(has_all))
     }
 
     /// Notes a case; the example is made only when it is kept.

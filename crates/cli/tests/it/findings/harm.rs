@@ -1,6 +1,7 @@
 //! The harm that reports tell of runs on Apache Kafka, against a recount from the rows of their histories.
 
-use super::{Recording, acknowledged, harm_of, items, polled, sent, signatures};
+use super::recording::{Recording, acknowledged, items, polled, sent};
+use super::{harm_of, signatures};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

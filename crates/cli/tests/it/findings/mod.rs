@@ -1,91 +1,28 @@
 //! A finding is one bug: a known one hides no other, and its harm is its own.
 
 mod brokers;
+mod bugs;
+#[path = "../../../../check/checker/tests/it/recordings/damage.rs"]
+mod damage;
 mod harm;
-mod laws;
 mod planted;
+#[path = "../../../../check/checker/tests/it/recordings/recording.rs"]
+mod recording;
 
 use crate::support::{binary, ended, stderr, stdout};
+use recording::{OF_KAFKA, Recording, items};
 use serde_json::Value;
 use std::fs;
 
-const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/recordings");
-
-/// The header and the rows of a history.
-#[derive(Clone)]
-struct Recording(Vec<Value>);
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
-}
-
-/// A record as its topic-partition and its value.
-type Record = (String, i64);
-
-fn sent(row: &Value) -> Vec<Record> {
-    let sends = items(&row["value"]).filter(|step| step[0] == "send");
-    sends
-        .map(|step| {
-            (step[1].as_str().unwrap().into(), step[2].as_i64().or(step[2][1].as_i64()).unwrap())
-        })
-        .collect()
-}
-
-/// A send that completes with an error may have been acknowledged in part.
-fn acknowledged(row: &Value) -> Vec<Record> {
-    let sends = items(&row["value"]).filter(|step| step[0] == "send").zip(sent(row));
-    sends
-        .filter(|(step, _)| row["type"] == "ok" && step[2].is_array())
-        .map(|(_, record)| record)
-        .collect()
-}
-
-fn polled(row: &Value) -> Vec<Record> {
-    let polls = items(&row["value"]).filter(|step| step[0] == "poll" && row["type"] == "ok");
-    let partitions = polls.filter_map(|step| step[1].as_object()).flatten();
-    partitions
-        .flat_map(|(key, records)| {
-            items(records).filter_map(|one| Some((key.clone(), one[1].as_i64()?)))
-        })
-        .collect()
-}
+/// The folder of all crates.
+const CRATES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 impl Recording {
-    fn of(history: &str) -> Recording {
-        Recording(history.lines().map(|row| row.parse().unwrap()).collect())
-    }
-
     fn named(name: &str) -> Recording {
         let file = flate2::read::GzDecoder::new(
-            fs::File::open(format!("{RECORDINGS}/{name}.jsonl.gz")).unwrap(),
+            fs::File::open(format!("{CRATES}/{OF_KAFKA}/{name}.jsonl.gz")).unwrap(),
         );
         Recording::of(&std::io::read_to_string(file).unwrap())
-    }
-
-    /// Each completion with its invocation, by their positions. Only the invocation names a record's key.
-    fn operations(&self) -> Vec<(usize, usize)> {
-        let (mut open, mut all) = (std::collections::BTreeMap::new(), Vec::new());
-        for (at, row) in self.0.iter().enumerate().filter(|(_, row)| row["process"].is_u64()) {
-            if row["type"] == "invoke" {
-                open.insert(row["process"].as_u64(), at);
-            } else {
-                all.extend(open.remove(&row["process"].as_u64()).map(|invoked| (invoked, at)));
-            }
-        }
-        all
-    }
-
-    /// The position of the row with which the final read begins.
-    fn final_read(&self) -> usize {
-        self.0
-            .iter()
-            .rposition(|row| row["f"] == "final-reads" && row["value"]["phase"] == "begin")
-            .unwrap()
-    }
-
-    /// What the final read returned, in its order.
-    fn at_the_end(&self) -> Vec<Record> {
-        self.0[self.final_read()..].iter().flat_map(polled).collect()
     }
 
     /// The exit code and the output of a command, in which the history is `h.jsonl` and this list is `known`.

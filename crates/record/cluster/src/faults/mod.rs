@@ -114,7 +114,12 @@ pub(crate) trait Fault: Sync {
 }
 
 pub(crate) fn find(kind: FaultType) -> Option<&'static dyn Fault> {
-    FAULTS.iter().copied().find(|fault| fault.describe().kind == kind)
+    // Planning an audit asks thousands of times.
+    static BY_KIND: std::sync::LazyLock<std::collections::BTreeMap<FaultType, &'static dyn Fault>> =
+        std::sync::LazyLock::new(|| {
+            FAULTS.iter().map(|fault| (fault.describe().kind, *fault)).collect()
+        });
+    BY_KIND.get(&kind).copied()
 }
 
 /// The description of a kind of fault. A composed kind such as `kill-all` needs what its injection needs, and no audit draws it.

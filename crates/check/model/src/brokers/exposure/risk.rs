@@ -187,11 +187,11 @@ impl Exposed {
     }
 
     /// The event after which a deposed or restarted leader can have answered a request, with this leader epoch if the answer has one,
-    /// and without what was known `since` some time.
+    /// and without what was `sent` at some time.
     #[must_use]
     pub fn former_leader(
         &self,
-        since: i64,
+        sent: i64,
         request: Period,
         epoch: Option<i64>,
     ) -> Option<Failover> {
@@ -201,7 +201,7 @@ impl Exposed {
         let shown = || self.recent(Risk::Leader, request, |one| older(one) == Some(true));
         // A leader that has restarted may not know yet how much it had committed before.
         let restarted =
-            || self.recent(Risk::Leader, request, |one| one.is_restart && since <= one.ended);
+            || self.recent(Risk::Leader, request, |one| one.is_restart && sent <= one.ended);
         Some(running.or_else(shown).or_else(restarted)?.event)
     }
 

@@ -123,7 +123,14 @@ fn nature(kind: FaultType) -> Nature {
         _ => (Effect::Disturbs, Impact::AnyBroker),
     };
     let leaves_damage = kind.cost().leaves_damage;
-    Nature { effect, impact: Some(impact), leaves_damage, api: None, unnoticed_ns: 0 }
+    Nature {
+        effect,
+        impact: Some(impact),
+        cost: Some(kind.cost()),
+        leaves_damage,
+        api: None,
+        unnoticed_ns: 0,
+    }
 }
 
 #[test]

@@ -44,6 +44,8 @@ pub struct Nature {
     pub effect: Effect,
     /// How it can cost a partition its leader; `None` if it reaches neither the brokers' processes nor the links between them.
     pub impact: Option<Impact>,
+    /// What it can cost, if it is one of Perjury's kinds.
+    pub cost: Option<FaultCost>,
     /// Whether it may still cost records after it is healed.
     pub leaves_damage: bool,
     /// The API whose requests it hit, if it was aimed at one.
@@ -206,7 +208,7 @@ impl Fault {
     /// What it can cost, if it is one of Perjury's kinds.
     #[must_use]
     pub fn cost(&self) -> Option<FaultCost> {
-        self.f.parse().ok().map(FaultType::cost)
+        self.nature.cost
     }
 
     /// Whether it hit only what passes between clients and brokers.

@@ -171,7 +171,7 @@ fn above_stable(reads: &Reads<'_>, tally: &mut Tally<Details>) {
         if key.offset_at(place) >= stable {
             let own = ends.process.is_some()
                 && ctx.history.process(read) == ends.process.map(Process::Client);
-            let request = ends.request_of(LAST_STABLE);
+            let request = ends.request_of(LAST_STABLE).lacking(key.first_sent_at(slot));
             let deposed = (!own).then(|| ctx.perhaps_deposed(&ends.key, read, request)).flatten();
             // A log that was cut may lack the record, or the marker of a transaction before it.
             let cut = || {

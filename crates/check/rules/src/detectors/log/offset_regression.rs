@@ -293,8 +293,12 @@ fn backwards<'a>(
                     leader: None,
                 }));
                 // An election does not excuse an answer that is also below one from long after that election.
-                let since = latest.filter(lower).unwrap_or(earlier).row;
-                own.or_else(|| ctx.perhaps_deposed(&later.key, since, later.request_of(figure)))
+                let known = latest.filter(lower).unwrap_or(earlier);
+                let last = ctx.key_named(&later.key).zip(known.figures[figure]);
+                let sent =
+                    last.and_then(|(id, end)| ctx.first_sent_from(id, end.saturating_sub(1)));
+                let request = later.request_of(figure).lacking(sent);
+                own.or_else(|| ctx.perhaps_deposed(&later.key, known.row, request))
             };
             let excuse = if may_be_stable {
                 behind_a_transaction()

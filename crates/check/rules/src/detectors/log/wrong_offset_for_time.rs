@@ -155,11 +155,8 @@ fn passed(
             return None;
         }
         let sent = table.sent_at(slot).or_else(|| table.first_read(slot))?;
-        let deposed = || {
-            // Where leaders are not shown, any failover since the send would count.
-            let since = if ctx.shows_leaders(&ctx.key(key), sent) { sent } else { invoked };
-            ctx.deposed(&ctx.key(key), since, Request::between(invoked, row))
-        };
+        let request = Request::between(invoked, row).lacking(Some(sent));
+        let deposed = || ctx.deposed(&ctx.key(key), invoked, request);
         let deposed = answer.offset.is_none().then(deposed).flatten();
         Some((
             Evidence::Record(offset, ts),

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../histories");
+const CORPUS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../histories");
 
 /// These anomalies have a case for each fault around which a time was too long, so every fault bears on their counts.
 const ABOUT_FAULTS: [&str; 2] = ["availability-gap", "slow-election"];

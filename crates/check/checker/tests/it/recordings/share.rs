@@ -2,7 +2,7 @@
 //!
 //! What a history proves is decided here, from the rows and by KIP-932, and not by the checker.
 
-use super::super::items;
+use super::items;
 use super::{Recording, SECOND, recordings, rng_for, setting, shuffled, time};
 use perjury_checker::{Judgement, Options, Report};
 use rand::RngExt;

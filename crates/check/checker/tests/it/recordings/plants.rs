@@ -1,7 +1,7 @@
 //! Plants one violation at a random place of a recording. Each function returns `None`, and changes nothing, if the recording has no place for its kind.
 
-use super::super::planted::{Damage, intact, plant, polls_of};
-use super::super::{Record, acknowledged, items, sent};
+use super::damage::{Damage, intact, plant, polls_of};
+use super::recording::{Record, acknowledged, items, sent};
 use super::{Recording, SECOND, shuffled, time};
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;

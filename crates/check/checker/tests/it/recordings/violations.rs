@@ -1,6 +1,6 @@
 //! A violation of any kind, planted anywhere in a real recording, is a finding that the recording does not have.
 
-use super::super::items;
+use super::items;
 use super::plants::Places;
 use super::{Recording, plants, recordings, rng_for, setting};
 use perjury_checker::{Judgement, Report};

@@ -1,6 +1,7 @@
 //! Every bug of the embedded cluster, under every workload that it can affect, is given no other bug's cause.
 
-use super::{OF_EMBEDDED_CLUSTER, Recording, recordings, setting};
+use super::CRATES;
+use super::recording::{OF_EMBEDDED_CLUSTER, Recording, recordings, setting};
 use perjury_campaign::calibrate::Design;
 use perjury_checker::{Judgement, Report};
 use perjury_report::harm;
@@ -38,7 +39,7 @@ fn can_affect(bug: Bug, workload: &str) -> bool {
 impl Trial {
     /// Runs the bug with the options of its stored history, and leaves the store in `folder`.
     fn run(&self, folder: &Path) -> Option<Report> {
-        let list = fs::read_to_string(format!("{OF_EMBEDDED_CLUSTER}/runs.txt")).unwrap();
+        let list = fs::read_to_string(format!("{CRATES}/{OF_EMBEDDED_CLUSTER}/runs.txt")).unwrap();
         let line = list.lines().find(|line| line.starts_with(&format!("{} |", self.bug))).unwrap();
         let options = line.split(" --").skip(1).filter(|option| !option.starts_with("workload"));
         let output = Command::new(env!("CARGO_BIN_EXE_perjury"))

@@ -1,6 +1,6 @@
 //! Faults and elections that cannot have done anything to the records of a history.
 
-use super::super::items;
+use super::items;
 use super::{Recording, SECOND, time};
 use perjury_history::{FaultType, Maintenance};
 use rand::RngExt;
