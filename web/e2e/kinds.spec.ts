@@ -495,6 +495,10 @@ test("a defect of raw requests shows its steps and its script, and no picture of
   const report: Report = {
     ...REPORT,
     model: "protocol",
+    conformance: [
+      { api: "Fetch", right: [4, 5, 6, 12], wrong: [11], refused: [], never_tried: [7] },
+      { api: "Heartbeat", right: [], wrong: [], refused: [], never_tried: [0] },
+    ],
     anomalies: { "missing-data": anomaly("violation", "something is gone", example) },
     findings: [{ signature: "missing", anomaly: "missing-data", judgement: "violation", count: 1, why, chain: [] }],
   };
@@ -502,6 +506,8 @@ test("a defect of raw requests shows its steps and its script, and no picture of
   const defect = page.getByTestId("defect");
   await expect(defect.getByRole("row", { name: /Produce v9/ })).toContainText("<b>r1</b>");
   await expect(defect.getByRole("row", { name: /Fetch v11/ })).toContainText('Expected: "r1" at offset 0');
+  await expect(page.getByTestId("conformance").getByRole("cell")).toHaveText(["4-6, 12", "11", "", "7"]);
+  await expect(page.getByText("Never tried: Heartbeat.")).toBeVisible();
   await defect.getByText("A Python script").click();
   await expect(defect.locator("pre")).toHaveText(example.script);
   await expect(page.locator(".hero").getByText("Show as a table")).toHaveCount(0);

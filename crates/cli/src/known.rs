@@ -8,6 +8,7 @@
 use crate::exit::usage;
 use anyhow::Result;
 use perjury_checker::{Judgement, Report, Verdict};
+use perjury_report::catalogue::sequences::is_other_form;
 use perjury_run::CHECKS;
 use perjury_store::{RunSummary, Subject};
 use std::collections::BTreeSet;
@@ -77,7 +78,8 @@ impl Known {
     /// The verdict of a report. If all its violations are known, it is the one that it would have without them.
     pub(crate) fn of_report(&self, report: &Report, subject: &Subject) -> Verdict {
         let broken = report.findings.iter().filter(|f| f.judgement == Judgement::Violation);
-        let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
+        let signatures =
+            Vec::from_iter(broken.map(|one| (one.signature.as_str(), &one.features[..])));
         self.judged(report.verdict, subject, &signatures, &report.reasons)
     }
 
@@ -89,12 +91,18 @@ impl Known {
             _ => Verdict::Unknown,
         };
         let broken = run.findings.iter().filter(|one| one.is_violation() && !one.is_of_stand_in);
-        let signatures: Vec<&str> = broken.map(|finding| finding.signature.as_str()).collect();
+        let signatures =
+            Vec::from_iter(broken.map(|one| (one.signature.as_str(), &one.features[..])));
         Some(self.judged(verdict, &run.subject(), &signatures, &run.reasons))
     }
 
     /// Whether the list has this finding.
     pub(crate) fn has(&self, subject: &Subject, signature: &str) -> bool {
+        self.has_defect(subject, signature, &[])
+    }
+
+    /// The same for a finding with these features, which the list may have in its shrunk or its unshrunk form.
+    fn has_defect(&self, subject: &Subject, signature: &str, features: &[String]) -> bool {
         let names = [&*subject.name, subject.without_client(), &*subject.driver]
             .map(|name| cluster_word(name).to_lowercase());
         // Files that are checked without a name may be any of those in the list.
@@ -103,25 +111,29 @@ impl Known {
                 || (subject.name.is_empty() && listed.starts_with(Subject::FILES))
         };
         let wanted = word(signature).to_lowercase();
-        self.0.iter().any(|(listed, known)| *known == wanted && is_meant(listed))
+        let is_it = |known: &String| *known == wanted || is_other_form(&wanted, features, known);
+        self.0.iter().any(|(listed, known)| is_it(known) && is_meant(listed))
     }
 
     fn judged(
         &self,
         verdict: Verdict,
         subject: &Subject,
-        broken: &[&str],
+        broken: &[(&str, &[String])],
         reasons: &[String],
     ) -> Verdict {
         if self.0.is_empty() || verdict != Verdict::Invalid {
             return verdict;
         }
-        let new: Vec<&str> = broken.iter().copied().filter(|one| !self.has(subject, one)).collect();
+        let new = broken
+            .iter()
+            .filter(|(signature, features)| !self.has_defect(subject, signature, features));
+        let new = Vec::from_iter(new.map(|(signature, _)| *signature));
         if broken.is_empty() || !new.is_empty() {
             crate::output::to_stderr(&format!("new     {}", new.join(", ")));
             return verdict;
         }
-        let known = broken.join(", ");
+        let known = Vec::from_iter(broken.iter().map(|(signature, _)| *signature)).join(", ");
         if !reasons.is_empty() {
             let reasons = reasons.join(", ");
             crate::output::to_stderr(&format!("known   {known}; the rest is unknown: {reasons}"));

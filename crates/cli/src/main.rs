@@ -15,6 +15,7 @@ mod exit;
 mod fail_on;
 mod gate;
 mod help;
+mod kept_sequences;
 mod known;
 mod memory;
 mod out_file;

@@ -1,6 +1,7 @@
 // The defects that sequences of raw requests have shown: the numbered requests of each, and its script.
 
 import type { Finding, Report } from "../api/types";
+import { plural } from "../lib/format";
 import { casesOf } from "../lib/report";
 import { CopyButton, Scroll } from "./basics";
 
@@ -13,10 +14,12 @@ interface Request {
 interface Proof {
   requests?: Request[];
   script?: string;
+  seen?: number;
 }
 
-function Defect({ report, finding }: { report: Report; finding: Finding }) {
-  const { requests = [], script } = (casesOf(report, finding.signature, finding.anomaly)?.examples[0] ?? {}) as Proof;
+export function Defect({ report, finding }: { report: Report; finding: Finding }) {
+  const { requests = [], script, seen } = (casesOf(report, finding.signature, finding.anomaly)?.examples[0] ?? {}) as Proof;
+  const crash = finding.chain.find((link) => typeof link.node === "number");
   return (
     <article class="defect" data-testid="defect">
       <h3>{finding.why}</h3>
@@ -44,6 +47,13 @@ function Defect({ report, finding }: { report: Report; finding: Finding }) {
             </tbody>
           </table>
         </Scroll>
+      )}
+      {seen !== undefined && <p>Perjury saw it {plural(seen, "time")}, counting its repetitions.</p>}
+      {crash && <p>{crash.text}</p>}
+      {crash?.line && (
+        <pre class="source" tabIndex={0} aria-label="The last lines of its log">
+          {crash.line}
+        </pre>
       )}
       {script !== undefined && (
         <details>

@@ -39,6 +39,12 @@ describe("a filled form", () => {
     expect(filled(huge).get("body")).toMatch(/…$/);
   });
 
+  it("has a script whole or not at all", () => {
+    const script = `This script needs no Perjury. It exits with 1:\n\`\`\`\n${"print(1)\n".repeat(900)}\`\`\`\n`;
+    const url = formUrl(TRACKERS.github, "https://x.example/a/b", { ...ticket, text: ticket.text + script });
+    expect(filled(url).get("body")).toMatch(/\| a \|\nA script that reproduces it is in report.md in the evidence.\n$/);
+  });
+
   it("is there for addresses of the web alone", () => {
     expect(formUrl(TRACKERS.github, "javascript:alert(1)", ticket)).toBeNull();
     expect(formUrl(TRACKERS.github, "team/broker", ticket)).toBeNull();

@@ -54,6 +54,9 @@ const SPARE: [RegExp, string][] = [
   [/^(\|+ ?(?:brokers|topic|clients) ?\|).{80,}$/gm, "$1 see report.md in the evidence |"],
   [/```mermaid\n[^`]*```\n+/, ""],
   [/From the logs:\n(```|\{noformat\})\n[^]*?\n\1\n+/, ""],
+  [/The versions of each API, by [^\n]*\n+(?:\|.*\n)+\n*(?:.*Never tried: .*\n+)?/, ""],
+  // A part of a script is of no use.
+  [/This script needs no Perjury[^]*$/, "A script that reproduces it is in report.md in the evidence.\n"],
 ];
 
 /**
@@ -77,6 +80,6 @@ export function formUrl(tracker: Tracker, project: string, ticket: { title: stri
   };
   let text = below(ticket.text);
   for (const [part, rest] of SPARE) if (!filled(text)) text = text.replace(part, rest);
-  while (!filled(text)) text = `${text.slice(0, Math.floor(text.length * 0.9))}\n…`;
+  while (!filled(text)) text = `${text.slice(0, Math.floor(text.length * 0.9)).replace(/\n.{0,200}$/, "")}\n…`;
   return url.href;
 }

@@ -6,6 +6,7 @@ import type { KnownFinding, Report, Tally } from "../api/types";
 import { AtFault } from "../components/at-fault";
 import { Line, Link, Loading, Missing, Problem, Section, When } from "../components/basics";
 import { buildName } from "../components/build-grid";
+import { Defect } from "../components/defects";
 import { Explained } from "../components/facts";
 import { filings } from "../components/file-ticket";
 import { AcrossBuilds, Decide, FindingStatus, runsOf } from "../components/findings";
@@ -181,6 +182,7 @@ function Tried({ known }: { known: KnownFinding }) {
 
 function Latest({ report, known }: { report: Report; known: KnownFinding }) {
   const finding = report.findings?.find((f) => f.signature === known.signature);
+  if (finding && report.model === "protocol") return <Defect report={report} finding={finding} />;
   const anomaly = casesOf(report, known.signature, known.anomaly);
   const isDrawn = finding !== undefined && (finding.cause !== undefined || finding.diagram !== undefined);
   const segments = finding && testimonyOf(report, finding).segments;

@@ -7,6 +7,7 @@ import type { Report, RunDetail } from "../api/types";
 import { Anomalies, Observations } from "../components/anomalies";
 import { Folded, Link, Loading, Missing, Problem, Section } from "../components/basics";
 import { Context } from "../components/context";
+import { Conformance } from "../components/conformance";
 import { Defects } from "../components/defects";
 import { CrashPoints } from "../components/crash-points";
 import { Drawer } from "../components/drawer";
@@ -128,6 +129,7 @@ export function ReportPage({ id }: { id: string }) {
     hasTimeline && { id: "timeline", title: "Timeline", tools: <Windows />, body: charts },
     report?.goals && { id: "goals", title: "Goals", body: <Goals goals={report.goals} /> },
     report && isOfSequences && { id: "defects", title: "Defects", body: <Defects report={report} /> },
+    report?.conformance && { id: "conformance", title: "Conformance", body: <Conformance apis={report.conformance} /> },
     report &&
       !isOfSequences &&
       (!isApplication || report.ledger) && { id: "anomalies", title: "Anomalies", body: <Anomalies report={report} /> },

@@ -2,6 +2,7 @@
 
 use perjury_report::words;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::fmt;
 
 /// How many records the text of an answer lists.
@@ -57,10 +58,14 @@ pub struct Committed {
     pub offset: i64,
     /// The text that was committed with it.
     pub metadata: String,
+    /// The leader epoch that was committed with it, or -1. Older versions of OffsetFetch have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader_epoch: Option<i32>,
 }
 
 impl Committed {
-    pub(crate) const NONE: Committed = Committed { offset: -1, metadata: String::new() };
+    pub(crate) const NONE: Committed =
+        Committed { offset: -1, metadata: String::new(), leader_epoch: Some(-1) };
 }
 
 /// Why a request has no usable response.
@@ -71,6 +76,10 @@ pub enum Failure {
     NotSent(String),
     /// The brokers lag so far behind the changes of topics that their answers say nothing.
     Lagging,
+    /// A quota would keep the step waiting for too long.
+    Throttled,
+    /// A broker ended while it got the requests of this sequence alone.
+    Crashed,
     /// The broker closed the connection.
     Closed,
     /// No response came in time.
@@ -92,12 +101,30 @@ pub struct Answer {
     /// The offset of a batch, the result of a lookup, or the new start of a log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offset: Option<i64>,
-    /// The time that the broker gave to a batch, in milliseconds since T.
+    /// The time that the broker gave to a batch, or that of the record which a lookup has found, in milliseconds since T.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamp: Option<i64>,
     /// The end of the log, as a Fetch response states it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub high_watermark: Option<i64>,
+    /// The last stable offset, if a Fetch response states one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_stable_offset: Option<i64>,
+    /// The start of the log, if a Fetch or Produce response states one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub log_start_offset: Option<i64>,
+    /// The offset after the last batch of a Fetch, at which a consumer would go on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub position: Option<i64>,
+    /// The id of a topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub topic_id: Option<String>,
+    /// The id and the epoch that a producer has from now on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub producer: Option<[i64; 2]>,
+    /// Whether a heartbeat right after the request still found the member of its group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub has_member: Option<bool>,
     /// How many partitions a topic has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partitions: Option<i64>,
@@ -110,12 +137,47 @@ pub struct Answer {
     /// The records that a consumer would return.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub records: Vec<StoredRecord>,
-    /// The answer to each batch of a Produce request.
+    /// The answer for each partition, if a step is about several, or is a Produce.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub batches: Vec<Answer>,
+    /// The earlier responses of a read, with their records, where they stated other offsets than the last one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub earlier: Vec<Answer>,
+    /// The versions of the other requests that the step has needed, by their names.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub also_sent: BTreeMap<String, i16>,
+    /// Which of these got the error, or no usable response.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ended_by: Option<String>,
+    /// Whether the step was sent again after this answer.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_asked_again: bool,
 }
 
 impl Answer {
+    /// The answer of a step without a usable response.
+    #[must_use]
+    pub fn failed(failure: Failure) -> Answer {
+        Answer { failure: Some(failure), ..Answer::default() }
+    }
+
+    /// All responses of a read, in order.
+    pub(crate) fn responses(&self) -> impl Iterator<Item = &Answer> + Clone {
+        self.earlier.iter().chain([self])
+    }
+
+    /// The records of all of them.
+    pub(crate) fn all_records(&self) -> impl Iterator<Item = &StoredRecord> + Clone {
+        self.responses().flat_map(|one| &one.records)
+    }
+
+    /// Whether the broker has carried out the request, at least for one partition.
+    pub(crate) fn is_served(&self) -> bool {
+        self.failure.is_none()
+            && self.error.is_none()
+            && self.parts().iter().any(|part| part.error.is_none())
+    }
+
     /// Whether it has one of these errors.
     pub(crate) fn has_error(&self, names: &[&str]) -> bool {
         self.error.as_deref().is_some_and(|error| names.contains(&error))
@@ -137,6 +199,8 @@ impl fmt::Display for Answer {
         let failure = self.failure.as_ref().map(|failure| match failure {
             Failure::NotSent(why) => format!("not sent: {why}"),
             Failure::Lagging => "the brokers lag".to_owned(),
+            Failure::Throttled => "throttled".to_owned(),
+            Failure::Crashed => "the broker ended".to_owned(),
             Failure::Closed => "the connection was closed".to_owned(),
             Failure::TimedOut => "no response".to_owned(),
             Failure::Invalid(sentence) => sentence.clone(),
@@ -149,17 +213,33 @@ impl fmt::Display for Answer {
         let fields = [
             failure,
             self.error.clone(),
+            self.ended_by.as_ref().map(|api| format!("in {api}")),
             self.offset.map(|offset| format!("offset {offset}")),
+            self.timestamp.map(|ms| format!("timestamp {}", time(ms))),
             records,
             self.high_watermark.map(|offset| format!("high watermark {offset}")),
+            // These two mostly say nothing new.
+            self.last_stable_offset
+                .filter(|offset| Some(*offset) != self.high_watermark)
+                .map(|offset| format!("last stable offset {offset}")),
+            self.log_start_offset
+                .filter(|offset| *offset != 0)
+                .map(|offset| format!("log start offset {offset}")),
+            self.producer.map(|[id, epoch]| format!("producer id {id}, epoch {epoch}")),
             self.partitions
                 .map(|count| words::counted(count.unsigned_abs(), "partition", "partitions")),
             self.value.as_ref().map(|value| format!("{value:?}")),
             self.committed
                 .as_ref()
                 .map(|one| format!("offset {} with metadata {:?}", one.offset, one.metadata)),
+            self.committed
+                .as_ref()
+                .and_then(|one| Some(format!("leader epoch {}", one.leader_epoch?))),
         ];
-        let all = fields.into_iter().flatten().chain(self.batches.iter().map(Answer::to_string));
+        let earlier = self.earlier.iter().map(|one| format!("first {one}"));
+        let all = earlier
+            .chain(fields.into_iter().flatten())
+            .chain(self.batches.iter().map(Answer::to_string));
         match Vec::from_iter(all).join("; ") {
             text if text.is_empty() => f.write_str("no error"),
             text => f.write_str(&text),

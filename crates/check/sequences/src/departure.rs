@@ -1,7 +1,8 @@
 //! How an answer can depart from the model.
 
 use crate::answer::{Content, time};
-use perjury_report::catalogue::Entry;
+use crate::problem::Problem;
+use perjury_report::words;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::fmt;
@@ -13,6 +14,8 @@ pub enum Departure {
     Violation(Box<Mismatch>),
     /// A harmless difference from Apache Kafka, as a sentence without its full stop. The model is still right.
     Difference(String),
+    /// The broker has declined the request with this error, as it may. The request has had no effect, and has tested nothing.
+    Refused(String),
     /// The model cannot tell what the broker holds now, for this reason. The sequence ends.
     Unknown(String),
 }
@@ -23,36 +26,102 @@ pub(crate) type Judged = Result<(), Departure>;
 /// A violation in one step.
 #[derive(Debug, Clone)]
 pub struct Mismatch {
-    /// Its anomaly.
-    pub anomaly: &'static Entry,
-    /// What was wrong, as the subject of a title: "an acknowledged record is missing".
-    pub problem: &'static str,
+    pub(crate) problem: &'static Problem,
     /// What the answer should have been.
-    pub expected: Expected,
-    /// The batch that it is about, if the step has several.
-    pub batch: Option<usize>,
-    /// Whether the model still says what the broker should hold, so that later steps can be judged.
-    pub model_holds: bool,
+    pub(crate) expected: Expected,
+    /// The part of the answer that it is about, if that has several.
+    pub(crate) part: Option<usize>,
+    /// The request that it is about, if that is not the step's own.
+    pub(crate) api: Option<&'static str>,
+    /// Whether this answer alone proves it. Otherwise the broker may only be slow, and it has to show again after a long wait.
+    pub is_proved: bool,
+}
+
+impl Mismatch {
+    /// Whether it says nothing about what the broker holds, so that later steps are still judged by themselves.
+    #[must_use]
+    pub fn is_isolated(&self) -> bool {
+        self.problem.is_isolated
+    }
+}
+
+impl Departure {
+    /// The same, but no proof if the broker `may_lag`.
+    pub(crate) fn unless(mut self, may_lag: bool) -> Departure {
+        if let Departure::Violation(mismatch) = &mut self {
+            mismatch.is_proved &= !may_lag;
+        }
+        self
+    }
+
+    /// The same for this part of an answer.
+    pub(crate) fn in_part(mut self, part: usize) -> Departure {
+        if let Departure::Violation(mismatch) = &mut self {
+            mismatch.part = Some(part);
+        }
+        self
+    }
+
+    fn rank(&self) -> u8 {
+        match self {
+            Departure::Violation(one) if one.is_proved && !one.is_isolated() => 0,
+            Departure::Unknown(_) => 1,
+            Departure::Violation(one) if one.is_proved => 2,
+            Departure::Violation(_) => 3,
+            Departure::Difference(_) | Departure::Refused(_) => 4,
+        }
+    }
+}
+
+/// The first of the gravest departures. What lag can explain must not hide what it cannot.
+pub(crate) fn worst(all: impl IntoIterator<Item = Judged>) -> Judged {
+    all.into_iter().filter_map(Result::err).min_by_key(Departure::rank).map_or(Ok(()), Err)
 }
 
 /// What failures of one defect have in common.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Rule {
-    /// The request whose answer was wrong.
+    /// The request whose answer was wrong; empty for a crash.
     pub api: String,
-    /// The [`Mismatch::problem`].
+    /// The code of what was wrong.
+    #[serde(deserialize_with = "code")]
     pub problem: String,
+}
+
+impl Rule {
+    /// That which a crash breaks.
+    #[must_use]
+    pub fn of_crash() -> Rule {
+        Rule { api: String::new(), problem: crate::problem::CRASH.code.to_owned() }
+    }
+}
+
+/// Histories of release 0.6 have the words of a problem, from which its code was made.
+fn code<'de, D: serde::Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    let words = String::deserialize(from)?;
+    Ok(Vec::from_iter(words.split(' ').filter(|word| !["a", "an", "the"].contains(word))).join("-"))
 }
 
 /// A demand on an answer. Both a report and a script can state it.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Expected {
+pub(crate) enum Expected {
     /// A valid response without an internal error.
     Response,
     /// No error.
     Success,
     /// Any error.
     Refusal,
+    /// One of these errors.
+    Error {
+        /// Their names.
+        legal: Vec<&'static str>,
+        /// Whether no error is right too.
+        may_succeed: bool,
+    },
+    /// The brokers go on running.
+    Survival,
+    /// Ascending offsets.
+    Order,
     /// A number in this range.
     Within {
         /// The field of the answer.
@@ -85,14 +154,9 @@ pub enum Expected {
 
 impl Expected {
     /// The violation of this demand.
-    pub(crate) fn violated(self, anomaly: &'static Entry, problem: &'static str) -> Departure {
-        Departure::Violation(Box::new(Mismatch {
-            anomaly,
-            problem,
-            expected: self,
-            batch: None,
-            model_holds: false,
-        }))
+    pub(crate) fn violated(self, problem: &'static Problem) -> Departure {
+        let mismatch = Mismatch { problem, expected: self, part: None, api: None, is_proved: true };
+        Departure::Violation(Box::new(mismatch))
     }
 }
 
@@ -100,12 +164,11 @@ impl Expected {
 pub(crate) fn demand_within(
     (field, actual): (&'static str, Option<i64>),
     range: std::ops::RangeInclusive<i64>,
-    anomaly: &'static Entry,
-    problem: &'static str,
+    problem: &'static Problem,
 ) -> Judged {
     match actual.is_some_and(|actual| range.contains(&actual)) {
         true => Ok(()),
-        false => Err(Expected::Within { field, range }.violated(anomaly, problem)),
+        false => Err(Expected::Within { field, range }.violated(problem)),
     }
 }
 
@@ -115,6 +178,13 @@ impl fmt::Display for Expected {
             Expected::Response => f.write_str("a valid response without an internal error"),
             Expected::Success => f.write_str("no error"),
             Expected::Refusal => f.write_str("an error"),
+            Expected::Error { legal, may_succeed } => {
+                let all =
+                    may_succeed.then_some("no error").into_iter().chain(legal.iter().copied());
+                f.write_str(&words::list_some(&Vec::from_iter(all), 3).replace(" and ", " or "))
+            }
+            Expected::Survival => f.write_str("that the broker goes on running"),
+            Expected::Order => f.write_str("each record once, in the order of the offsets"),
             Expected::Within { field, range } => {
                 let field = field.replace('_', " ");
                 match (*range.start(), *range.end()) {
@@ -123,7 +193,14 @@ impl fmt::Display for Expected {
                     (low, high) => write!(f, "{field} from {low} to {high}"),
                 }
             }
+            Expected::OneOf { field: "is_new", .. } => {
+                f.write_str("an id and an epoch that no producer has had")
+            }
+            Expected::OneOf { field: "has_own_id", .. } => {
+                f.write_str("one id, which no other topic has had")
+            }
             Expected::OneOf { field, values } => {
+                let field = field.replace('_', " ");
                 write!(
                     f,
                     "{field} {}",

@@ -31,6 +31,8 @@ pub(crate) struct Draw {
     last_place: Option<Place>,
     /// How the brokers are restarted next, if this sequence may wait for that.
     pub(crate) next_restart: Option<RestartKind>,
+    /// Whether a quota has been met. A large record would then never be read.
+    pub(crate) is_throttled: bool,
 }
 
 impl Draw {
@@ -77,6 +79,8 @@ pub struct Generator {
     kinds: Vec<&'static Kind>,
     /// How many random steps are still to come.
     left: i64,
+    /// The steps that check what a restart has left, and come before any other.
+    due: Vec<Op>,
     /// The steps that check everything in the end, once they are planned.
     ending: Option<VecDeque<Op>>,
     /// The marks of the steps so far that changed something.
@@ -89,11 +93,31 @@ impl Generator {
     pub fn new(seed: u64, number: u32) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         rng.set_stream(number.into());
-        let mut draw =
-            Draw { rng, uses: BTreeMap::new(), last_id: 0, last_place: None, next_restart: None };
+        let mut draw = Draw {
+            rng,
+            uses: BTreeMap::new(),
+            last_id: 0,
+            last_place: None,
+            next_restart: None,
+            is_throttled: false,
+        };
         let kinds = KINDS.iter().filter(|kind| kind.is_essential || draw.one_in(2)).collect();
         let lengths = if draw.one_in(LONG_ONE_IN) { LONG_LENGTHS } else { LENGTHS };
-        Generator { left: draw.range(lengths), draw, kinds, ending: None, marks: BTreeSet::new() }
+        Generator {
+            left: draw.range(lengths),
+            draw,
+            kinds,
+            due: Vec::new(),
+            ending: None,
+            marks: BTreeSet::new(),
+        }
+    }
+
+    /// The same for a cluster whose quota has been met, if it has.
+    #[must_use]
+    pub fn throttled(mut self, is_throttled: bool) -> Self {
+        self.draw.is_throttled = is_throttled;
+        self
     }
 
     /// The next step in this state. It completes none of these triggers, so that known defects hide no others.
@@ -104,6 +128,11 @@ impl Generator {
         next_restart: Option<RestartKind>,
     ) -> Option<Step> {
         self.draw.next_restart = next_restart;
+        while let Some(op) = self.due.pop() {
+            if let Some(step) = self.admit(op, model, known) {
+                return Some(step);
+            }
+        }
         while self.left > 0 {
             self.left -= 1;
             for _ in 0..DRAWS_MAX {
@@ -133,13 +162,18 @@ impl Generator {
     fn admit(&mut self, op: Op, model: &Model<'_>, known: &[Trigger]) -> Option<Step> {
         let mut step = Step { op, version: None }.fitted(model)?;
         step.version = self.draw.pick(step.versions(model));
-        let with_step = &self.marks | &marks(&step);
-        // A trigger that was complete before this step cannot be avoided any more.
-        if known.iter().any(|one| one.is_met_by(&with_step) && !one.is_met_by(&self.marks)) {
-            return None;
+        if !known.is_empty() {
+            let with_step = &self.marks | &marks(&step);
+            // A trigger that was complete before this step cannot be avoided any more.
+            if known.iter().any(|one| one.is_met_by(&with_step) && !one.is_met_by(&self.marks)) {
+                return None;
+            }
+            if !step.is_read() {
+                self.marks = with_step;
+            }
         }
-        if !step.is_read() {
-            self.marks = with_step;
+        if matches!(step.op, Op::Restart(_)) {
+            self.due = Produce::retries(model).map(Op::Produce).collect();
         }
         Some(step)
     }
@@ -155,6 +189,33 @@ pub fn full_reads(model: &Model<'_>) -> Vec<Step> {
     let describe = |one| Step { op: Op::DescribeSetting(one), version: None };
     let settings = DescribeSetting::of_defaults(model).into_iter().map(describe);
     settings.chain(model.places().into_iter().map(read)).collect()
+}
+
+/// The steps by which the recorder removes what a sequence has left.
+#[must_use]
+pub fn clean_up_steps(model: &Model<'_>) -> Vec<Step> {
+    let open = model.producers.iter().filter(|(_, one)| one.is_in_transaction);
+    let abort = |(name, _): (&String, _)| {
+        Op::InitProducer(InitProducer {
+            producer: name.clone(),
+            transactional: true,
+            new_protocol: false,
+        })
+    };
+    let of_group = |group: &String| {
+        let leave = LeaveGroup { group: group.clone(), consumer_protocol: false };
+        [
+            Op::LeaveGroup(leave),
+            Op::DeleteOffsets(DeleteOffsets { group: group.clone(), place: None }),
+        ]
+    };
+    let topics =
+        model.topics.keys().map(|topic| Op::DeleteTopic(DeleteTopic { topic: topic.clone() }));
+    open.map(abort)
+        .chain(model.groups.keys().flat_map(of_group))
+        .chain(topics)
+        .map(|op| Step { op, version: None })
+        .collect()
 }
 
 /// Shows that everything is still there and still works: it reads all state, ends the transactions, writes, and reads again.
@@ -173,12 +234,10 @@ fn ending(model: &Model<'_>, draw: &mut Draw) -> Vec<Op> {
             targets.map(|target| Op::ListOffsets(ListOffsets { place: place.clone(), target })),
         );
     }
-    for producer in model.producers.keys().cloned() {
-        all.push(Op::EndTransaction(EndTransaction {
-            producer,
-            commit: draw.one_in(2),
-            fenced: false,
-        }));
+    for producer in model.producers.keys() {
+        let end =
+            |fenced| EndTransaction { producer: producer.clone(), commit: draw.one_in(2), fenced };
+        all.extend([true, false].map(end).map(Op::EndTransaction));
     }
     for (name, group) in &model.groups {
         let fetch = |place: &Place| {
@@ -201,7 +260,11 @@ fn ending(model: &Model<'_>, draw: &mut Draw) -> Vec<Op> {
     for place in model.places() {
         let key = model.log(&place).filter(|(topic, _)| topic.may_compact).map(|_| "k1".to_owned());
         all.push(Op::Produce(Produce::plain(place.clone(), draw.next_id(), key)));
-        all.push(Op::Fetch(Fetch::whole(place, true)));
+        all.push(Op::Fetch(Fetch {
+            session: draw.uses("fetch sessions"),
+            ..Fetch::whole(place, true)
+        }));
     }
+    all.extend(Fetch::of_all(model.places()).map(Op::Fetch));
     all
 }

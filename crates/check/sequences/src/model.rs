@@ -10,6 +10,9 @@ use std::ops::RangeInclusive;
 /// No sequence lasts as long as this, so a longer retention deletes nothing of it.
 const LONGEST_SEQUENCE_MS: i64 = 900_000;
 
+/// How many offsets one transaction may take in a log for its markers. Kafka writes one, and repeats it after a timeout.
+pub(crate) const MARKERS_MAX: i64 = 3;
+
 /// A partition of one of the sequence's topics.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Place {
@@ -32,6 +35,8 @@ pub struct Model<'s> {
     pub(crate) topics: BTreeMap<String, Topic>,
     /// The names of the topics that were deleted, and not created again.
     pub(crate) deleted: BTreeSet<String>,
+    /// The names of all topics that were ever deleted, each with its last id if that is known.
+    pub(crate) former_ids: BTreeMap<String, Option<String>>,
     /// By the names of a topic and of a setting, all values that any request has had for it.
     pub(crate) requested: BTreeMap<String, BTreeMap<String, BTreeSet<String>>>,
     pub(crate) producers: BTreeMap<String, Producer>,
@@ -39,6 +44,12 @@ pub struct Model<'s> {
     /// Whether a kill may undo something: a write without acks=all.
     pub(crate) has_volatile_state: bool,
     pub(crate) restarts: Vec<RestartKind>,
+    /// How many transactions have begun.
+    pub(crate) transactions: i64,
+    /// Whether a request that was refused may have taken effect, so that no later answer proves anything by itself.
+    pub(crate) is_doubtful: bool,
+    /// Whether that goes for an earlier attempt of the present step.
+    pub(crate) is_attempt_doubtful: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -52,6 +63,9 @@ pub(crate) struct Topic {
     pub(crate) may_expire: bool,
     /// Whether one has ever let it give records its own time.
     pub(crate) may_use_append_time: bool,
+    /// Whether a producer or the broker may have compressed a batch with zstd.
+    pub(crate) may_have_zstd: bool,
+    pub(crate) id: Option<String>,
 }
 
 #[derive(Debug, Clone)]
@@ -70,8 +84,12 @@ pub(crate) struct Log {
     pub(crate) may_start_earlier: bool,
     /// The offset after the last record.
     pub(crate) end: i64,
-    /// Whether transaction markers may take offsets. How many they are, and when they are written, is up to the broker.
-    pub(crate) has_markers: bool,
+    /// The highest end that the broker has stated since its last restart, up to `end`.
+    pub(crate) seen_end: i64,
+    /// How many offsets transaction markers may take. How many they are, and when they are written, is up to the broker.
+    pub(crate) markers_max: i64,
+    /// Whether a kill may have aborted its open transactions.
+    pub(crate) may_have_aborted: bool,
     /// By producer, the end of the log when its open transaction came to it.
     pub(crate) open: BTreeMap<String, i64>,
     /// By share group.
@@ -113,6 +131,10 @@ pub(crate) struct Producer {
     /// The last batch in each partition, if it may be sent again.
     pub(crate) last_batches: BTreeMap<Place, Acknowledged>,
     pub(crate) is_in_transaction: bool,
+    /// Whether the brokers were killed during its open transaction. They may abort it then.
+    pub(crate) has_met_kill: bool,
+    /// Its id and its epoch, as the broker last gave them.
+    pub(crate) identity: Option<[i64; 2]>,
     pub(crate) pending: Vec<PendingCommit>,
 }
 
@@ -138,6 +160,8 @@ pub(crate) struct Group {
     /// Whether its only member uses the protocol of KIP-848, if it has a member. The same of the last member that left.
     pub(crate) member: Option<bool>,
     pub(crate) former_member: Option<bool>,
+    /// The topic to which its member subscribes.
+    pub(crate) topic: String,
 }
 
 /// What a group has committed for one partition.
@@ -147,12 +171,19 @@ pub(crate) struct Position {
     pub(crate) possible: Vec<Committed>,
     /// Those that a transaction has committed. Its marker may come after a deletion.
     pub(crate) of_transactions: Vec<Committed>,
+    /// What it may still show until the marker of a transaction, or the deletion of a topic, has reached the coordinator.
+    pub(crate) meanwhile: Vec<Committed>,
     pub(crate) changes: u32,
 }
 
 impl Default for Position {
     fn default() -> Self {
-        Position { possible: vec![Committed::NONE], of_transactions: Vec::new(), changes: 0 }
+        Position {
+            possible: vec![Committed::NONE],
+            of_transactions: Vec::new(),
+            meanwhile: Vec::new(),
+            changes: 0,
+        }
     }
 }
 
@@ -160,16 +191,33 @@ impl<'s> Model<'s> {
     /// The state before the first step.
     #[must_use]
     pub fn new(space: &'s Space) -> Self {
-        let (topics, deleted, requested, producers, groups) = Default::default();
+        let (topics, deleted, former_ids, requested, producers, groups) = Default::default();
         Model {
             space,
             topics,
             deleted,
+            former_ids,
             requested,
             producers,
             groups,
             has_volatile_state: false,
             restarts: Vec::new(),
+            transactions: 0,
+            is_doubtful: false,
+            is_attempt_doubtful: false,
+        }
+    }
+
+    /// Whether partitions have other replicas, one of which may take over at any time.
+    pub(crate) fn is_replicated(&self) -> bool {
+        self.space.replication_factor > 1
+    }
+
+    /// Begins the transaction of a producer, unless it has one.
+    pub(crate) fn begin_transaction(&mut self, producer: &str) {
+        if let Some(producer) = self.producers.get_mut(producer) {
+            self.transactions +=
+                i64::from(!std::mem::replace(&mut producer.is_in_transaction, true));
         }
     }
 
@@ -210,11 +258,11 @@ impl<'s> Model<'s> {
 
     pub(crate) fn extend_topic(&mut self, name: &str, partitions: i64) {
         // A transaction that wrote to an earlier topic of this name sends its markers to the new one.
-        let has_markers = self.producers.values().any(|one| one.is_transactional);
+        let markers_max = MARKERS_MAX * self.transactions;
         if let Some(topic) = self.topics.get_mut(name) {
             topic.logs.resize(
                 usize::try_from(partitions).unwrap_or(0),
-                Log { has_markers, ..Log::default() },
+                Log { markers_max, ..Log::default() },
             );
         }
     }
@@ -232,6 +280,7 @@ impl Topic {
         let number = value.parse::<i64>().unwrap_or(-1);
         self.may_compact |= name == "cleanup.policy" && value.contains("compact");
         self.may_use_append_time |= name == "message.timestamp.type" && value == "LogAppendTime";
+        self.may_have_zstd |= name == "compression.type" && value == "zstd";
         self.may_expire |= name == "retention.bytes" && number >= 0;
         self.may_expire |= name == "retention.ms" && (0..LONGEST_SEQUENCE_MS).contains(&number);
     }
@@ -247,15 +296,31 @@ impl Log {
         if self.may_start_earlier { 0 } else { self.start }
     }
 
+    pub(crate) fn has_markers(&self) -> bool {
+        self.markers_max > 0
+    }
+
     pub(crate) fn ends(&self) -> RangeInclusive<i64> {
-        self.end..=if self.has_markers { i64::MAX } else { self.end }
+        self.end..=self.end + self.markers_max
+    }
+
+    /// The legal values of the log start offset.
+    pub(crate) fn starts(&self, topic: &Topic) -> RangeInclusive<i64> {
+        self.lowest_start()..=if topic.keeps_all() { self.start } else { *self.ends().end() }
+    }
+
+    /// Notes an end that the broker has stated.
+    pub(crate) fn see_end(&mut self, end: Option<i64>) {
+        self.seen_end = self.seen_end.max(end.unwrap_or(0).min(self.end));
     }
 
     /// The legal values of the last stable offset.
-    pub(crate) fn stable_ends(&self) -> RangeInclusive<i64> {
+    pub(crate) fn stable_ends(&self, topic: &Topic) -> RangeInclusive<i64> {
         let lowest =
             self.open.values().min().map_or(self.end, |offset| self.lowest_start().max(*offset));
         let first_open = self.records.iter().find(|one| matches!(one.state, State::Open(_)));
+        // The last stable offset is never below the start, which retention may move past an open transaction.
+        let first_open = first_open.filter(|_| !topic.may_expire && !self.may_have_aborted);
         lowest..=first_open.map_or(*self.ends().end(), |one| one.record.offset)
     }
 

@@ -48,17 +48,46 @@ pub enum Note {
         sequence: u32,
         /// Why it is run.
         purpose: Purpose,
-        /// Whether it confirms a failure whose shrinking ran out of time.
+        /// Whether it confirms a failure that was not shrunk.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_unshrunk: bool,
+        /// The signature of the finding whose kept sequence it repeats.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        finding: Option<String>,
     },
-    /// The failure of an exploring sequence has been tried again on fresh topics, or is like one that has.
+    /// A broker has ended by itself, and was started again.
+    Crash(Crash),
+    /// The failures of a random sequence have been tried again on fresh topics, or are like one that has. Or a kept sequence has been
+    /// replayed up to its last step.
     Followed {
         /// Its process.
         sequence: u32,
     },
     /// The time is over, and all sequences have ended.
     Done,
+}
+
+/// The end of a broker that nobody was restarting.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Crash {
+    /// The broker.
+    pub node: i32,
+    /// Such as "exit code 2".
+    pub exit: String,
+    /// The last lines of its log.
+    pub log_tail: Vec<String>,
+    /// The sequence that ends a broker by itself, if one was found.
+    pub sequence: Option<u32>,
+}
+
+impl Crash {
+    /// Whether both have ended alike, with the same last line apart from its numbers.
+    pub(crate) fn is_like(&self, other: &Crash) -> bool {
+        let words = |crash: &Crash| {
+            Some(crash.log_tail.last()?.replace(|sign: char| sign.is_ascii_digit(), ""))
+        };
+        self.exit == other.exit && words(self).is_some() && words(self) == words(other)
+    }
 }
 
 #[derive(Debug)]
@@ -76,14 +105,9 @@ pub(crate) struct Sequence {
     pub(crate) row: Option<usize>,
     pub(crate) is_followed: bool,
     pub(crate) is_unshrunk: bool,
+    /// The signature of the finding whose kept sequence it repeats.
+    pub(crate) finding: Option<String>,
     pub(crate) exchanges: Vec<Exchange>,
-}
-
-/// A broker that ended during the search, although nobody was restarting it.
-#[derive(Debug)]
-pub(crate) struct Crash {
-    pub(crate) row: usize,
-    pub(crate) node: i32,
 }
 
 /// All that a history says about its sequences.
@@ -93,7 +117,10 @@ pub(crate) struct Recording {
     pub(crate) space_row: Option<usize>,
     pub(crate) sequences: BTreeMap<u32, Sequence>,
     pub(crate) restarts: u64,
-    pub(crate) crashes: Vec<Crash>,
+    /// Those that the recorder has dealt with, each with its row.
+    pub(crate) crashes: Vec<(usize, Crash)>,
+    /// The first that the observer of the cluster has seen. A run may end before it has dealt with that.
+    pub(crate) first_exit: Option<(usize, Crash)>,
     pub(crate) is_done: bool,
     /// The first row that this release cannot read.
     pub(crate) unreadable: Option<usize>,
@@ -137,10 +164,17 @@ impl Recording {
     fn add_note(&mut self, history: &History, row: usize) -> Option<()> {
         match Note::deserialize(history.json(row)?).ok()? {
             Note::Space(space) => (self.space, self.space_row) = (space, Some(row)),
-            Note::Begins { sequence, purpose, is_unshrunk } => {
+            Note::Crash(crash) => self.crashes.push((row, crash)),
+            Note::Begins { sequence, purpose, is_unshrunk, finding } => {
                 self.sequences.insert(
                     sequence,
-                    Sequence { purpose, is_unshrunk, row: Some(row), ..Sequence::default() },
+                    Sequence {
+                        purpose,
+                        is_unshrunk,
+                        finding,
+                        row: Some(row),
+                        ..Sequence::default()
+                    },
                 );
             }
             Note::Followed { sequence } => {
@@ -155,14 +189,16 @@ impl Recording {
         match history.note(row) {
             Some(perjury_history::Note::Fault(note)) => {
                 *is_restarting = note.phase != FaultPhase::Healed;
-                self.restarts += u64::from(!*is_restarting);
+                self.restarts += u64::from(!*is_restarting && note.witnessed != Some(false));
             }
             Some(perjury_history::Note::Cluster(ClusterNote {
                 node: Some(node),
-                seen: Observation::NodeDown { exit: Some(_), .. },
+                seen: Observation::NodeDown { exit: Some(exit), .. },
                 ..
             })) if self.space_row.is_some() && !*is_restarting && !self.is_done => {
-                self.crashes.push(Crash { row, node });
+                let crash =
+                    Crash { node, exit: exit.to_string(), log_tail: Vec::new(), sequence: None };
+                self.first_exit.get_or_insert((row, crash));
             }
             _ => {}
         }

@@ -1,6 +1,5 @@
 //! The ways to make a failing sequence simpler, and what it takes to meet its defect again.
 
-use crate::operations::general;
 use crate::step::{Op, Step};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
@@ -63,10 +62,14 @@ pub fn edited(steps: &[Step], edits: &[Edit]) -> Vec<Step> {
     all.into_iter().flatten().collect()
 }
 
-/// The features of a step, and the version of its request.
+/// The codes of the features of a step, and the names of its settings.
+pub(crate) fn needs(step: &Step) -> impl Iterator<Item = String> {
+    step.features().into_iter().map(|one| one.code()).chain(step.settings()).map(str::to_owned)
+}
+
+/// The same, and the version of its request.
 pub(crate) fn marks(step: &Step) -> BTreeSet<String> {
-    let features = step.features().into_iter().flat_map(|one| [general(one.clone()), one]);
-    features.chain(version_mark(step, step.version)).collect()
+    needs(step).chain(version_mark(step, step.version)).collect()
 }
 
 fn version_mark(step: &Step, version: Option<i16>) -> Option<String> {
@@ -88,9 +91,10 @@ impl Trigger {
     pub fn of(steps: &[Step]) -> Self {
         // A broker stores all settings alike, so a defect of that needs no particular one.
         let is_of_any = steps.last().is_some_and(|last| matches!(last.op, Op::DescribeSetting(_)));
-        let features = steps.iter().flat_map(Step::features);
-        let features =
-            BTreeSet::from_iter(features.map(|one| if is_of_any { general(one) } else { one }));
+        let mut features = BTreeSet::from_iter(steps.iter().flat_map(needs));
+        for setting in steps.iter().flat_map(Step::settings).filter(|_| is_of_any) {
+            features.remove(setting);
+        }
         let is_in_state = steps.iter().rev().skip(1).any(|step| !step.features().is_empty());
         Trigger {
             needs: features.into_iter().map(|one| BTreeSet::from([one])).collect(),
@@ -105,6 +109,12 @@ impl Trigger {
 
     pub(crate) fn is_met_by(&self, marks: &BTreeSet<String>) -> bool {
         self.needs.iter().all(|any| !any.is_disjoint(marks))
+    }
+
+    /// Whether these steps have all that the defect needs.
+    #[must_use]
+    pub fn is_met_in(&self, steps: &[Step]) -> bool {
+        self.is_met_by(&steps.iter().flat_map(marks).collect())
     }
 
     /// Whether a sequence that fails in its last step has all that the defect needs.

@@ -36,6 +36,8 @@ pub struct Versions {
 pub struct Space {
     /// By the name of each request that it serves.
     pub versions: BTreeMap<String, Versions>,
+    /// The same of all that it lists, whether Perjury can send them or not.
+    pub listed: BTreeMap<String, Versions>,
     /// The settings of a topic that has none of its own, as DescribeConfigs lists them.
     pub defaults: BTreeMap<String, String>,
     /// The other values that it accepts for these settings.
@@ -48,6 +50,8 @@ pub struct Space {
     pub replication_factor: i16,
     /// How it may be restarted.
     pub restarts: Vec<RestartKind>,
+    /// Whether it may get malformed requests. They would alarm the operators of a cluster that others use.
+    pub takes_malformed: bool,
 }
 
 impl Space {
@@ -73,6 +77,11 @@ impl Space {
     #[must_use]
     pub fn serves(&self, apis: &[&str]) -> bool {
         apis.iter().all(|api| self.versions.contains_key(*api))
+    }
+
+    /// Whether a sequence may give a setting this value. One that was kept from another cluster may have others.
+    pub(crate) fn accepts(&self, name: &str, value: &str) -> bool {
+        self.settings.get(name).is_some_and(|values| values.iter().any(|one| one == value))
     }
 
     /// The default of a setting that is a number.

@@ -2,28 +2,14 @@
 
 use crate::answer::{Answer, Failure};
 use crate::departure::{Departure, Expected, Judged, Mismatch, Rule};
+use crate::errors::{INDEFINITE, MOVED, NOT_READY};
+use crate::feature::Feature;
 use crate::generator::Draw;
 use crate::model::Model;
 use crate::operations::*;
-use perjury_report::catalogue::sequences::INTERNAL_ERROR;
+use crate::problem::{CLOSED, CRASH, INVALID_RESPONSE, SERVER_ERROR, SILENT};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-
-/// A broker answers so while a topic, a leader or a coordinator is not ready yet. The request has had no effect.
-const NOT_READY: [&str; 9] = [
-    "UNKNOWN_TOPIC_OR_PARTITION",
-    "UNKNOWN_TOPIC_ID",
-    "LEADER_NOT_AVAILABLE",
-    "NOT_LEADER_OR_FOLLOWER",
-    "NOT_CONTROLLER",
-    "NOT_COORDINATOR",
-    "COORDINATOR_NOT_AVAILABLE",
-    "COORDINATOR_LOAD_IN_PROGRESS",
-    "CONCURRENT_TRANSACTIONS",
-];
-/// After these errors a request may have taken effect or not.
-const INDEFINITE: [&str; 3] =
-    ["REQUEST_TIMED_OUT", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "KAFKA_STORAGE_ERROR"];
 
 /// How to draw one kind of operation.
 pub(crate) struct Kind {
@@ -73,6 +59,7 @@ operations! {
     DescribeSetting,
     Produce,
     Fetch,
+    LongPoll,
     ListOffsets,
     DeleteRecords,
     InitProducer,
@@ -113,8 +100,17 @@ impl Step {
 
     /// What sets it apart from creating a topic, writing plain records and reading them.
     #[must_use]
-    pub fn features(&self) -> Vec<String> {
+    pub fn features(&self) -> Vec<Feature> {
         self.op.operation().features()
+    }
+
+    /// The settings that it gives a topic, or removes from it.
+    pub(crate) fn settings(&self) -> Vec<&str> {
+        match &self.op {
+            Op::CreateTopic(op) => op.settings.keys().map(String::as_str).collect(),
+            Op::AlterSetting(op) => vec![&op.name],
+            _ => Vec::new(),
+        }
     }
 
     /// The versions of its request that can express it, and that the broker serves.
@@ -147,8 +143,10 @@ impl Step {
     #[must_use]
     pub fn came_too_early(&self, model: &Model<'_>, answer: &Answer) -> bool {
         !self.op.operation().is_about_missing_topic(model)
-            && answer.records.is_empty()
-            && answer.parts().iter().all(|part| part.has_error(&NOT_READY))
+            && answer
+                .parts()
+                .iter()
+                .all(|part| part.has_error(&NOT_READY) && part.all_records().next().is_none())
     }
 
     /// Changes the model as this answer says.
@@ -156,41 +154,59 @@ impl Step {
     /// # Errors
     /// How the answer departs from the model.
     pub fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
-        let mut judged = self.judge(model, answer);
-        if let Err(Departure::Violation(mismatch)) = &mut judged {
-            mismatch.model_holds |= self.is_read();
+        let has_error = |names: &[&str]| answer.parts().iter().any(|part| part.has_error(names));
+        let is_write = matches!(self.op, Op::Produce(_) | Op::LongPoll(_));
+        let may_have_moved = !self.is_read() && has_error(&MOVED);
+        // Any other request can be repeated without harm, unless its repetition is refused.
+        model.is_doubtful |= may_have_moved && is_write && model.is_replicated();
+        if answer.is_asked_again && self.came_too_early(model, answer) {
+            model.is_attempt_doubtful |= may_have_moved;
+            return Ok(());
         }
-        judged
+        let was_attempted = std::mem::take(&mut model.is_attempt_doubtful);
+        model.is_doubtful |=
+            (may_have_moved && !is_write) || (was_attempted && !answer.is_served());
+        // Another replica may take over, and lack what was written without acks=all.
+        let is_doubtful = model.is_doubtful || (model.has_volatile_state && model.is_replicated());
+        let Some(failure) = &answer.failure else {
+            return self.judge(model, answer).map_err(|departure| {
+                let part = if let Departure::Violation(one) = &departure { one.part } else { None };
+                let own = part.and_then(|at| answer.batches.get(at)).unwrap_or(answer);
+                departure
+                    .unless(is_doubtful || own.has_error(&NOT_READY) || own.has_error(&INDEFINITE))
+            });
+        };
+        Err(match failure {
+            Failure::NotSent(why) => Departure::Unknown(why.clone()),
+            Failure::Lagging => {
+                Departure::Unknown("the brokers took too long to learn of a new topic".into())
+            }
+            Failure::Throttled => Departure::Unknown("a quota kept them waiting".into()),
+            Failure::Closed if self.op.operation().is_malformed() => return Ok(()),
+            Failure::Closed => Expected::Response.violated(&CLOSED).unless(true),
+            Failure::TimedOut => Expected::Response.violated(&SILENT).unless(true),
+            Failure::Invalid(_) => Expected::Response.violated(&INVALID_RESPONSE),
+            Failure::Crashed => Expected::Survival.violated(&CRASH),
+        })
     }
 
     fn judge(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
         let has_error = |names: &[&str]| answer.parts().iter().any(|part| part.has_error(names));
-        let problem = match &answer.failure {
-            Some(Failure::NotSent(why)) => return Err(Departure::Unknown(why.clone())),
-            Some(Failure::Lagging) => {
-                return Err(Departure::Unknown(
-                    "the brokers took too long to learn of a new topic".into(),
-                ));
-            }
-            Some(Failure::Closed) => "the broker closes the connection",
-            Some(Failure::TimedOut) => "the broker does not answer",
-            Some(Failure::Invalid(_)) => "the response breaks the protocol",
-            None if has_error(&["UNKNOWN_SERVER_ERROR"]) => "the broker has an internal error",
-            None if has_error(&INDEFINITE) && !self.is_read() => {
-                return Err(Departure::Unknown(format!("a request ended with {answer}")));
-            }
-            None => return self.op.operation().apply(model, answer),
-        };
-        Err(Expected::Response.violated(&INTERNAL_ERROR, problem))
+        if has_error(&["UNKNOWN_SERVER_ERROR"]) && !self.op.operation().is_malformed() {
+            Err(Expected::Response.violated(&SERVER_ERROR))
+        } else if has_error(&INDEFINITE) && !self.is_read() {
+            Err(Departure::Unknown(format!("a request ended with {answer}")))
+        } else {
+            self.op.operation().apply(model, answer, self.version.unwrap_or(0))
+        }
     }
 
     /// The rule that this step breaks by this mismatch.
     #[must_use]
     pub fn rule(&self, mismatch: &Mismatch) -> Rule {
-        Rule {
-            api: self.api().unwrap_or_default().to_owned(),
-            problem: mismatch.problem.to_owned(),
-        }
+        // A broker may end some time after the request that it cannot handle.
+        let api = mismatch.api.or(self.api()).filter(|_| mismatch.expected != Expected::Survival);
+        Rule { api: api.unwrap_or_default().to_owned(), problem: mismatch.problem.code.to_owned() }
     }
 }
 

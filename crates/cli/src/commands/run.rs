@@ -56,6 +56,10 @@ pub(crate) struct Args {
     check_config: CheckConfigArgs,
     #[command(flatten)]
     known: KnownArgs,
+    /// Folder with the sequences of earlier findings of the workload protocol. The run replays them first, and adds a file for each
+    /// new finding.
+    #[arg(long, value_name = "FOLDER", help_heading = perjury_run::CHECKS)]
+    sequences: Option<PathBuf>,
     #[command(flatten)]
     fail_on: FailOn,
     #[command(flatten)]
@@ -106,6 +110,13 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         None => args.build.provenance(),
     };
     let known = args.known.read()?;
+    if let Some(folder) = &args.sequences {
+        if !plan.worker.workload.sends_raw_requests() {
+            return Err(usage("--sequences needs --workload protocol"));
+        }
+        plan.kept_sequences = crate::kept_sequences::read(folder)?;
+    }
+    let kept = plan.kept_sequences.clone();
     if args.dry_run {
         return show(&plan);
     }
@@ -131,6 +142,9 @@ pub(crate) fn run(args: &Args, quiet: bool) -> Result<ExitCode> {
         perjury_run::start_again_after_a_crash();
         job.make(quiet)?
     };
+    args.sequences
+        .iter()
+        .try_for_each(|folder| crate::kept_sequences::add(folder, &kept, &report))?;
     Ok(args.fail_on.code(&report, &known, &subject))
 }
 

@@ -6,6 +6,7 @@ mod commands;
 mod faults;
 mod history;
 mod limits;
+mod responses;
 mod schema;
 
 use std::path::{Path, PathBuf};
@@ -74,6 +75,15 @@ fn faults_and_workloads() {
 #[test]
 fn history_fields() {
     expect_current("history-fields.md", "The fields of a history", &history::page());
+}
+
+#[test]
+fn responses() {
+    expect_current(
+        "protocol-fields.md",
+        "What the workload protocol does not compare",
+        &responses::page(),
+    );
 }
 
 #[test]

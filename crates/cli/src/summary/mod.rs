@@ -127,6 +127,9 @@ fn defects(report: &Report) -> Vec<Entry> {
     all.extend(
         (rest > 0).then(|| Entry::new("Also", PLAIN).with(&counted(rest, "more defect"), PLAIN)),
     );
+    let apis = (!report.conformance.is_empty())
+        .then(|| perjury_report::conformance::in_brief(&report.conformance));
+    all.extend(apis.map(|text| Entry::new("APIs", PLAIN).with(&text, PLAIN)));
     all
 }
 

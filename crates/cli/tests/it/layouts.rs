@@ -11,7 +11,7 @@ const PERJURY: &str = env!("CARGO_BIN_EXE_perjury");
 const LIGHT: [&str; 4] = ["--rate", "200", "--concurrency", "4"];
 
 /// A command `run` for a cluster of so many nodes.
-fn broker(nodes: u32) -> String {
+pub(super) fn broker(nodes: u32) -> String {
     let peer = |id| json!({"id": id, "kafka": format!("{{address@{id}}}"), "raft": format!("{{host@{id}}}:{{port2@{id}}}")});
     let config = json!({
         "node_id": "ID", "data_dir": "{dir}", "kafka_addr": "{address}", "raft_addr": "{host}:{port2}",
@@ -27,7 +27,7 @@ fn save(folder: &Path, text: &str) -> String {
     path.to_str().unwrap().to_owned()
 }
 
-fn foreground(folder: &Path, head: &str, run: &str, nodes: u32) -> String {
+pub(super) fn foreground(folder: &Path, head: &str, run: &str, nodes: u32) -> String {
     let nodes = String::from_iter((1..=nodes).map(|id| format!("[[node]]\nid = {id}\n")));
     save(folder, &format!("{head}\n[commands]\nrun = {run:?}\n{nodes}"))
 }

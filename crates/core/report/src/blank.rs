@@ -19,6 +19,7 @@ impl Report {
             operations,
             events,
             headline: String::new(),
+            conformance: Vec::new(),
             answer: None,
             ledger: None,
             story: Vec::new(),

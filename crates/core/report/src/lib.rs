@@ -6,6 +6,7 @@
 mod anomaly;
 mod blank;
 pub mod catalogue;
+pub mod conformance;
 pub mod finding;
 pub mod harm;
 mod json;

@@ -469,6 +469,9 @@ pub struct Report {
     /// The names of the anomalies that were found: violations first, and worst first within each judgement.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub worst_first: Vec<String>,
+    /// How the broker answered each version of each API; only for the workload `protocol`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conformance: Vec<crate::conformance::ApiConformance>,
 }
 
 impl Report {

@@ -63,7 +63,10 @@ pub async fn first_contact(
     topic.topic.name = topic_of(plan);
     let cleans_up = plan.cluster.outlives_runs() || plan.cluster.is_found();
     let writes = !plan.worker.workload.sends_raw_requests();
-    cluster.first_contact(&ContactPlan { topic, writes, joins_group, cleans_up, formation }).await
+    let given = plan.worker.client.properties.expose().get("session.timeout.ms");
+    let session_timeout_ms = given.and_then(|ms| ms.parse().ok());
+    let plan = ContactPlan { topic, writes, joins_group, cleans_up, formation, session_timeout_ms };
+    cluster.first_contact(&plan).await
 }
 
 /// Whether the clients of a workload join a group by the classic protocol.

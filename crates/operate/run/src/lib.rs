@@ -73,6 +73,7 @@ pub use offered::MachineClusters;
 pub use perjury_app::{AppPlan, Point};
 pub use perjury_cluster::Placement;
 pub use perjury_cluster::drivers::kafka::{DEFAULT_VERSION as KAFKA_VERSION, REMOTE_STORAGE};
+pub use perjury_explorer::KeptSequence;
 pub use perjury_report::promise::Promise;
 pub use perjury_report::words::quoted;
 pub use perjury_worker::workloads::{Description as WorkloadDescription, Workload};

@@ -228,6 +228,9 @@ pub struct RunPlan {
     /// read back.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fail_fast: bool,
+    /// The sequences of earlier findings, which the workload `protocol` replays first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_sequences: Vec<perjury_explorer::KeptSequence>,
     /// Whether the run also notes what its cluster supports and which faults are possible.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub survey: bool,
@@ -332,6 +335,9 @@ impl RunPlan {
             if self.cluster.nodes != 1 || !self.cluster.is_known() {
                 return Err("an application is tested on one node of testbed or kafka".into());
             }
+        }
+        for kept in &self.kept_sequences {
+            kept.validate().map_err(|why| format!("kept_sequences: {why}"))?;
         }
         for word in &self.check_options {
             Options::default()

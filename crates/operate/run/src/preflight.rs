@@ -178,7 +178,9 @@ fn never_injected(plan: &RunPlan) -> Option<String> {
         worker.nemesis.iter().copied().filter(|kind| !injected(kind)).collect()
     };
     let left_out = missing(&plan.worker);
-    if plan.scenario.is_some() || left_out.is_empty() {
+    // Sequences of raw requests choose the times of their restarts themselves.
+    let has_schedule = plan.scenario.is_none() && !plan.worker.workload.sends_raw_requests();
+    if !has_schedule || left_out.is_empty() {
         return None;
     }
     let mut longer = plan.worker.clone();

@@ -183,6 +183,7 @@ impl Settings {
             worker,
             budgets: self.budgets()?,
             fail_fast: false,
+            kept_sequences: Vec::new(),
             survey: false,
             check_options: Vec::new(),
             sources: BTreeMap::new(),

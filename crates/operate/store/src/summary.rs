@@ -177,6 +177,9 @@ pub struct RunFinding {
     pub count: u64,
     /// The cause in a sentence; if none is proved, what happened.
     pub why: String,
+    /// For a sequence of raw requests that was not shrunk, the codes of all that is unusual in its steps.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub features: Vec<String>,
     /// Whether it is of Perjury's own librdkafka, in a role that the tested library lacks. It then does not count against that library.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_of_stand_in: bool,

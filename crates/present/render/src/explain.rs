@@ -110,7 +110,14 @@ fn sequences(out: &mut String, report: &Report) {
         for (number, step) in (1..).zip(super::requests::steps(report, finding)) {
             para(out, "  ", &plain(&format!("{number}. {step}")));
         }
+        super::requests::remarks(report, finding).for_each(|text| para(out, "  ", &plain(&text)));
+        super::requests::log_lines(finding)
+            .for_each(|line| out.extend(["    ", &plain(line), "\n"]));
     }
+    let (table, others) = super::requests::conformance_lines(report);
+    out.push('\n');
+    table.iter().for_each(|line| out.extend([line, "\n"]));
+    others.iter().for_each(|text| para(out, "", text));
     out.push('\n');
     report.notes.iter().for_each(|note| para(out, "", &format!("Note: {}", plain(note))));
 }

@@ -5,6 +5,7 @@ use super::origin::Origin;
 use super::plain;
 use super::setup::Setup;
 use super::ticket::{Block, OTHER_SETTINGS, fit};
+use perjury_report::conformance::COLUMNS;
 use perjury_report::report::Report;
 
 /// The report in Jira's wiki markup, at most 60 lines, ending with a newline.
@@ -34,6 +35,14 @@ fn block(block: &Block) -> Vec<String> {
             // An empty cell would be read as the start of a heading cell.
             let shown = |value: &str| if value.is_empty() { " ".to_owned() } else { escape(value) };
             lines.extend(rows.iter().map(|(name, value)| format!("||{name}|{}|", shown(value))));
+        }
+        Block::Conformance(rows) => {
+            lines.push(format!("||{}||", COLUMNS.join("||")));
+            lines.extend(
+                rows.iter().map(|row| {
+                    format!("| {} |", row.each_ref().map(|cell| escape(cell)).join(" | "))
+                }),
+            );
         }
         Block::Literally(sentence, literal) => {
             lines.extend([(*sentence).to_owned(), "{noformat}".to_owned()]);

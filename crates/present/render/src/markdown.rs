@@ -7,6 +7,7 @@ use super::sequence::sequence;
 use super::setup::{Rows, Setup};
 use super::ticket::{Block, OTHER_SETTINGS, fit};
 use perjury_report::catalogue::published;
+use perjury_report::conformance::COLUMNS;
 use perjury_report::report::Report;
 
 /// The report as Markdown, ending with a newline.
@@ -38,6 +39,17 @@ fn block(block: &Block) -> Vec<String> {
             lines.push("```".to_owned());
         }
         Block::Table(rows) => lines.extend(table(rows)),
+        Block::Conformance(rows) => {
+            lines.extend([
+                format!("| {} |", COLUMNS.join(" | ")),
+                "|---|---|---|---|---|".to_owned(),
+            ]);
+            lines.extend(
+                rows.iter().map(|row| {
+                    format!("| {} |", row.each_ref().map(|cell| escape(cell)).join(" | "))
+                }),
+            );
+        }
         Block::OtherSettings(rows) => {
             lines.extend([format!("<details><summary>{OTHER_SETTINGS}</summary>"), String::new()]);
             lines.extend(table(rows));

@@ -56,7 +56,9 @@ pub(crate) fn title(report: &Report) -> String {
         return shortened(super::application::title(report).as_ref().unwrap_or(&report.headline));
     }
     if let Some(finding) = report.findings.first().filter(|_| report.is_of_sequences()) {
-        return shortened(finding.why.trim_end_matches('.'));
+        let whole = finding.why.trim_end_matches('.');
+        let harm = whole.split(", in a sequence").next().filter(|_| shortened(whole) != whole);
+        return shortened(harm.unwrap_or(whole));
     }
     let report = &*perjury_report::harm::first_only(report);
     let subject = Subject::of(report);

@@ -49,6 +49,8 @@ pub(crate) enum Block {
     Diagram(Box<Finding>),
     /// Names and values.
     Table(Vec<(&'static str, String)>),
+    /// The table of conformance.
+    Conformance(Vec<[String; 5]>),
     /// Settings that trackers may fold away.
     OtherSettings(Rows),
     /// Verbatim lines under a sentence.
@@ -230,7 +232,8 @@ pub(crate) fn closing(
             Block::Literally("Repeat the run with the same operations and faults:", vec![command])
         }));
     }
-    let has_other = !setup.other.is_empty() && !report.is_of_application();
+    let has_other =
+        !setup.other.is_empty() && !report.is_of_application() && !report.is_of_sequences();
     blocks.extend(has_other.then(|| Block::OtherSettings(setup.other.clone())));
     blocks.push(Block::Remark(ABOUT));
     let contents = [
@@ -485,6 +488,9 @@ fn settings(report: &Report, origin: &Origin, setup: &Setup) -> Rows {
             ("not known", not_known(report)),
         ];
         return listed.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    }
+    if report.is_of_sequences() {
+        return super::requests::settings(report, origin, setup);
     }
     let coverage = &report.coverage;
     let of_kafka = report.contract.models.is_empty();

@@ -210,6 +210,23 @@ impl Cluster {
         }
     }
 
+    /// Kills all nodes, and starts them on empty folders. They may get other ports.
+    ///
+    /// # Errors
+    /// When the folders cannot be prepared.
+    pub async fn start_empty(&self) -> Result<(), DriverError> {
+        let nodes = self.driver.nodes();
+        self.control_each(FaultType::Kill, &nodes).await;
+        self.driver.prepare().await?;
+        self.control_each(FaultType::Start, &nodes).await;
+        Ok(())
+    }
+
+    async fn control_each(&self, kind: FaultType, nodes: &[NodeId]) {
+        to_each(nodes, |node| self.change_process(kind, node, self.driver.control(kind, node)))
+            .await;
+    }
+
     /// Begins to watch a running cluster as it is, also if some of its brokers are away.
     ///
     /// # Errors
@@ -451,9 +468,14 @@ impl Cluster {
         timeout: Duration,
     ) -> Result<(), TopicError> {
         let deadline = Instant::now() + timeout;
-        self.ask_for_topic(topic, deadline)
-            .await
-            .map_err(|source| TopicError::Create { topic: topic.name.clone(), source })?;
+        while let Err(source) = self.ask_for_topic(topic, deadline).await {
+            // No node is the controller until they have elected one.
+            let is_early = matches!(source, ProbeError::Refused { code: NOT_CONTROLLER, .. });
+            if !is_early || Instant::now() + 2 * FORMATION_POLL >= deadline {
+                return Err(TopicError::Create { topic: topic.name.clone(), source });
+            }
+            tokio::time::sleep(FORMATION_POLL).await;
+        }
         loop {
             let led = self.least_led(&topic.name).await;
             if usize::try_from(topic.partitions).is_ok_and(|wanted| led >= wanted) {

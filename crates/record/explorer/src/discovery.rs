@@ -1,12 +1,12 @@
 //! Asks a cluster what it offers, and waits until it serves that.
 
-use crate::client::{Client, PAUSE, creation, known_versions};
+use crate::client::{Client, PAUSE, Settings, creation, known_versions};
 use futures::StreamExt;
 use kafka_protocol::messages::FindCoordinatorRequest;
 use kafka_protocol::protocol::Request;
 use perjury_cluster::Cluster;
 use perjury_cluster::probe::ProbeError;
-use perjury_sequences::operations::{CreateTopic, Fetch, FetchOffset, InitProducer, Origin};
+use perjury_sequences::operations::{CreateTopic, Fetch, FetchOffset, InitProducer};
 use perjury_sequences::{Answer, Model, Op, Place, Space, Step, Versions};
 use perjury_wire::api_name;
 use std::collections::BTreeMap;
@@ -28,6 +28,7 @@ const TOPIC: &str = "defaults";
 pub(crate) struct Scout<'c> {
     cluster: &'c Cluster,
     prefix: String,
+    pub(crate) settings: Settings,
     pub(crate) space: Space,
 }
 
@@ -36,12 +37,12 @@ impl<'c> Scout<'c> {
     pub(crate) async fn discover(
         cluster: &'c Cluster,
         prefix: String,
-        space: Space,
+        (settings, space): (Settings, Space),
         is_shared: bool,
     ) -> Result<Self, ProbeError> {
-        let replication_factor = space.replication_factor;
-        let mut scout = Scout { cluster, prefix, space };
+        let mut scout = Scout { cluster, prefix, settings, space };
         scout.read_versions().await?;
+        scout.await_readiness().await;
         let mut client = scout.client();
         scout.perform(&mut client, Op::CreateTopic(creation(TOPIC.to_owned()))).await;
         if let Some(versions) = scout.space.versions.get("DescribeConfigs") {
@@ -51,7 +52,7 @@ impl<'c> Scout<'c> {
             automatically: true,
             ..creation("automatic".to_owned())
         });
-        let mut hasty = Client::new(cluster, scout.prefix.clone(), replication_factor, TIMEOUT / 5);
+        let mut hasty = Client::new(cluster, scout.prefix.clone(), settings, TIMEOUT / 5);
         scout.space.creates_topics = scout
             .perform(&mut hasty, automatic)
             .await
@@ -63,7 +64,7 @@ impl<'c> Scout<'c> {
     }
 
     fn client(&self) -> Client<'c> {
-        Client::new(self.cluster, self.prefix.clone(), self.space.replication_factor, TIMEOUT)
+        Client::new(self.cluster, self.prefix.clone(), self.settings, TIMEOUT)
     }
 
     /// Performs an operation in the newest version, if the cluster has it.
@@ -81,6 +82,10 @@ impl<'c> Scout<'c> {
             .find_map(|node| driver.direct_address(node))
             .unwrap_or_default();
         let mut connection = self.cluster.security().connect(&address, deadline).await?;
+        let listed = connection.versions().iter();
+        self.space.listed = listed
+            .map(|(key, &(oldest, newest))| (api_name(*key), Versions { oldest, newest }))
+            .collect();
         for (key, known) in known_versions() {
             let Some(&(oldest, newest)) = connection.versions().get(&key) else { continue };
             let common =
@@ -121,7 +126,9 @@ impl<'c> Scout<'c> {
             let mut client = self.client();
             let answer = self.perform(&mut client, Op::CreateTopic(op)).await;
             client.clean_up().await;
-            (answer == Some(Answer::default())).then_some(setting)
+            answer
+                .is_some_and(|answer| answer.failure.is_none() && answer.error.is_none())
+                .then_some(setting)
         };
         let answers: Vec<_> = futures::stream::iter(Vec::from_iter(offers.enumerate().map(offer)))
             .buffered(OFFERS_AT_ONCE)
@@ -142,8 +149,7 @@ impl<'c> Scout<'c> {
 
     /// Whether it answers a request about a topic at all.
     pub(crate) async fn is_alive(&self) -> bool {
-        let mut client =
-            Client::new(self.cluster, self.prefix.clone(), self.space.replication_factor, HANGING);
+        let mut client = Client::new(self.cluster, self.prefix.clone(), self.settings, HANGING);
         let validation = CreateTopic { validate_only: true, ..creation("alive".to_owned()) };
         let answer = self.perform(&mut client, Op::CreateTopic(validation)).await;
         let is_alive = answer.is_none_or(|answer| answer.failure.is_none());
@@ -159,13 +165,7 @@ impl<'c> Scout<'c> {
         let place = Place { topic: "ready".to_owned(), partition: 0 };
         let mut all = vec![
             Op::CreateTopic(creation(place.topic.clone())),
-            Op::Fetch(Fetch {
-                place: place.clone(),
-                origin: Origin::Start,
-                offset: 0,
-                read_committed: false,
-                max_bytes: None,
-            }),
+            Op::Fetch(Fetch::whole(place.clone(), false)),
         ];
         for number in 0..COORDINATORS_ASKED {
             let (producer, transactional) =

@@ -3,16 +3,23 @@
 //! It applies the model as it goes, but only to choose what to send next. The verdict comes from the history.
 
 mod client;
+mod crashes;
 mod discovery;
 mod follow_up;
+mod narrowing;
 mod patience;
 mod restarts;
 mod sequence;
+mod supervisor;
 
-use client::Client;
+pub use perjury_sequences::KeptSequence;
+
+use client::{Client, Settings};
+use crashes::Crashes;
 use discovery::Scout;
 use follow_up::{Failed, Known};
 use futures::StreamExt;
+use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use patience::Lag;
@@ -20,27 +27,27 @@ use perjury_cluster::Cluster;
 use perjury_history::{F, Kind, Payload, Process};
 use perjury_sequences::operations::RestartKind;
 use perjury_sequences::{Generator, NOTE_FUNCTION, Note, Op, Purpose, Rule, Space, Step, Trigger};
-use perjury_worker::nemesis;
 use perjury_worker::observe::CurrentFault;
-use perjury_worker::plan::{FaultType, PlannedFault, Target};
+use perjury_worker::plan::FaultType;
 use perjury_worker::recorder::{Draft, RecorderError};
 use perjury_worker::session::Shared;
 use restarts::Restarts;
-use sequence::{Ended, Sequence};
+use sequence::{Company, Ended, Sequence};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Shrinking may go on after the search for as long again, but no longer than this.
-const SHRINKING_MAX: Duration = Duration::from_secs(300);
-/// The least time between two restarts.
-const REST: Duration = Duration::from_millis(500);
-/// After a restart, sequences get this many times as long as it took.
-const REST_FACTOR: u32 = 2;
+/// No random sequence begins in the last part in this many of the time, so that the last failures can be followed up.
+const RESERVE_ONE_IN: u32 = 10;
+const RESERVE_MAX: Duration = Duration::from_secs(60);
+/// After the time limit, sequences get so long to delete their topics and groups.
+const CLEANING_UP: Duration = Duration::from_secs(10);
+/// While a failure is followed up, a random sequence takes so many of the slots.
+const SLOTS_WHILE_FOLLOWING: u32 = 4;
 /// One sequence in this many does not avoid a known defect.
 const RISKED_ONE_IN: u32 = 5;
 /// While so many failures of one rule wait to be followed up, further ones are only recorded.
@@ -48,32 +55,57 @@ const FOLLOW_UPS_A_RULE: usize = 3;
 
 /// What the plan of the workload does not say.
 #[derive(Debug, Clone, Copy)]
-pub struct Options {
+pub struct Options<'o> {
     /// Whether the first confirmed defect ends the search.
     pub fail_fast: bool,
-    /// Whether others may be using the cluster. Then no topic gets an extreme setting, which can harm more than that topic.
+    /// Whether others may be using the cluster. Then no topic gets an extreme setting, which can harm more than that topic, and no
+    /// request is malformed.
     pub is_shared: bool,
+    /// The sequences of earlier findings, which are replayed first.
+    pub kept: &'o [KeptSequence],
 }
 
 struct Explorer<'e> {
     cluster: &'e Cluster,
     shared: &'e Shared,
+    current: &'e CurrentFault,
+    stop: &'e CancellationToken,
     scout: Scout<'e>,
     restarts: Restarts,
+    crashes: Crashes,
     lag: Lag,
-    /// How many sequences have begun.
+    /// How many sequences have begun, and how many restarts.
     sequences: AtomicU32,
+    faults: AtomicU32,
     known: Mutex<Vec<Known>>,
+    /// How many failures of each rule were proved, but did not show every time.
+    unsteady: Mutex<BTreeMap<Rule, u32>>,
     queues: Mutex<BTreeMap<Rule, Arc<tokio::sync::Mutex<()>>>>,
     following: Mutex<BTreeMap<Rule, Arc<AtomicUsize>>>,
+    /// Whether a broker has ever throttled a sequence.
+    is_throttled: AtomicBool,
     fail_fast: bool,
-    /// Cancelled when no random sequence may begin any more, and when shrinking has to stop.
+    deadline: Instant,
+    /// Cancelled when no random sequence may begin any more, when no step may, and when not even cleaning up may go on.
     is_over: CancellationToken,
     is_overdue: CancellationToken,
+    is_abandoned: CancellationToken,
 }
 
-/// Explores until the plan's time is over or `stop` is cancelled. Shrinking may go on for as long again, and for at most five
-/// minutes.
+/// The kinds of restart that the plan and the cluster allow.
+fn restart_kinds(cluster: &Cluster, shared: &Shared) -> Vec<RestartKind> {
+    let is_allowed = |kind: FaultType| shared.plan.nemesis.contains(&kind.into());
+    let may_kill = is_allowed(FaultType::Kill);
+    let may_stop = (may_kill || is_allowed(FaultType::Stop))
+        && cluster.driver().supports(FaultType::Stop).is_ok();
+    may_stop
+        .then_some(RestartKind::Stop)
+        .into_iter()
+        .chain(may_kill.then_some(RestartKind::Kill))
+        .collect()
+}
+
+/// Explores, and follows up the failures, until the plan's time is over or `stop` is cancelled.
 ///
 /// # Errors
 /// When the history cannot be written.
@@ -81,63 +113,68 @@ pub async fn explore(
     cluster: &Cluster,
     shared: &Shared,
     current: &CurrentFault,
-    options: Options,
+    options: Options<'_>,
     stop: &CancellationToken,
 ) -> Result<(), RecorderError> {
-    let plan = &shared.plan;
-    let may_kill = plan.nemesis.contains(&FaultType::Kill.into());
-    let may_stop = (may_kill || plan.nemesis.contains(&FaultType::Stop.into()))
-        && cluster.driver().supports(FaultType::Stop).is_ok();
-    let kinds = Vec::from_iter(
-        may_stop
-            .then_some(RestartKind::Stop)
-            .into_iter()
-            .chain(may_kill.then_some(RestartKind::Kill)),
-    );
+    let (plan, kinds) = (&shared.plan, restart_kinds(cluster, shared));
     let replication_factor = plan.topic.replication_factor.try_into().unwrap_or(1);
-    let space = Space { replication_factor, restarts: kinds.clone(), ..Space::default() };
-    let scout =
-        Scout::discover(cluster, format!("{}-", plan.topic.topic), space, options.is_shared);
+    let settings = Settings::new(replication_factor, plan.client.properties.expose());
+    let space = Space {
+        replication_factor,
+        restarts: kinds.clone(),
+        takes_malformed: !options.is_shared,
+        ..Space::default()
+    };
+    let scout = Scout::discover(
+        cluster,
+        format!("{}-", plan.topic.topic),
+        (settings, space),
+        options.is_shared,
+    );
     // Without its versions there is nothing to send, and the verdict says so.
     let Ok(scout) = scout.await else { return Ok(()) };
-    scout.await_readiness().await;
-    let (sequences, known, queues, following) = Default::default();
-    let (is_over, is_overdue) = (stop.child_token(), stop.child_token());
+    let (sequences, faults, known, unsteady, queues, following, is_throttled) = Default::default();
+    let time_limit = Duration::from_millis(plan.time_limit_ms);
     let explorer = Explorer {
         cluster,
         shared,
+        current,
+        stop,
         scout,
         restarts: Restarts::new(kinds),
+        crashes: Crashes::new(cluster.driver().processes().is_some()),
         lag: Lag::default(),
         sequences,
+        faults,
         known,
+        unsteady,
         queues,
         following,
+        is_throttled,
         fail_fast: options.fail_fast,
-        is_over,
-        is_overdue,
+        deadline: Instant::now() + time_limit,
+        is_over: stop.child_token(),
+        is_overdue: stop.child_token(),
+        is_abandoned: CancellationToken::new(),
     };
     shared.time.begin();
-    let clock = async {
-        let time_limit = Duration::from_millis(plan.time_limit_ms);
-        tokio::time::sleep(time_limit).await;
-        explorer.is_over.cancel();
-        tokio::time::sleep(time_limit.min(SHRINKING_MAX)).await;
-        explorer.is_overdue.cancel();
-        std::future::pending().await
+    let is_finished = CancellationToken::new();
+    let search = async {
+        let _finished = is_finished.drop_guard_ref();
+        explorer.search(options.kept).await
     };
-    let outcome = tokio::select! {
-        outcome = explorer.search() => outcome,
-        outcome = explorer.restart_now_and_then(current, stop) => outcome,
-        outcome = clock => outcome,
-    };
-    outcome.and_then(|()| explorer.note(&Note::Done))
+    tokio::select! {
+        outcome = async { tokio::try_join!(search, explorer.supervise(&is_finished)) } => drop(outcome?),
+        () = explorer.keep_time((time_limit / RESERVE_ONE_IN).min(RESERVE_MAX)) => {}
+    }
+    explorer.note(&Note::Done)
 }
 
 /// Sends recorded steps again, to topics whose names begin with `prefix`. It neither judges nor records the answers, so a benchmark can
 /// tell what exploring costs beyond its requests.
 pub async fn send_again(cluster: &Cluster, prefix: String, steps: &[Step]) {
-    let mut client = Client::new(cluster, prefix, 1, discovery::TIMEOUT);
+    let mut client =
+        Client::new(cluster, prefix, Settings::new(1, &BTreeMap::new()), discovery::TIMEOUT);
     for step in steps {
         client.perform(step).await;
     }
@@ -153,16 +190,39 @@ impl Explorer<'_> {
             .map(drop)
     }
 
-    async fn search(&self) -> Result<(), RecorderError> {
+    /// Ends the search before its time.
+    fn give_up(&self) {
+        self.is_over.cancel();
+        self.is_overdue.cancel();
+    }
+
+    /// Never returns.
+    async fn keep_time(&self, reserve: Duration) {
+        self.is_overdue
+            .run_until_cancelled(tokio::time::sleep_until(self.deadline - reserve))
+            .await;
+        self.is_over.cancel();
+        self.is_overdue.run_until_cancelled(tokio::time::sleep_until(self.deadline)).await;
+        self.is_overdue.cancel();
+        tokio::time::sleep(CLEANING_UP).await;
+        self.is_abandoned.cancel();
+        std::future::pending().await
+    }
+
+    async fn search(&self, kept: &[KeptSequence]) -> Result<(), RecorderError> {
         self.note(&Note::Space(self.scout.space.clone()))?;
-        let slots = Arc::new(Semaphore::new(self.shared.plan.concurrency as usize));
-        let mut running = FuturesUnordered::new();
+        try_join_all(kept.iter().map(|one| self.replay_kept(one))).await?;
+        let concurrency = self.shared.plan.concurrency;
+        let (slots, mut running) =
+            (Arc::new(Semaphore::new(concurrency as usize)), FuturesUnordered::new());
         loop {
+            let is_following = self.following.lock().values().any(|count| count.load(Relaxed) > 0);
+            let needed = if is_following { SLOTS_WHILE_FOLLOWING.min(concurrency) } else { 1 };
             tokio::select! {
                 biased;
                 Some(outcome) = running.next() => outcome?,
                 () = self.is_over.cancelled() => break,
-                Ok(slot) = slots.clone().acquire_owned() => running.push(self.explore_one(slot)),
+                Ok(slot) = slots.clone().acquire_many_owned(needed) => running.push(self.explore_one(slot)),
             }
         }
         while let Some(outcome) = running.next().await {
@@ -173,10 +233,20 @@ impl Explorer<'_> {
 
     /// Runs one random sequence, and follows up its failure. Its slot is free for another while it waits for a restart.
     async fn explore_one(&self, slot: OwnedSemaphorePermit) -> Result<(), RecorderError> {
+        let Some(turn) = self.is_over.run_until_cancelled(self.restarts.turn(None)).await else {
+            return Ok(());
+        };
+        if self.ended_node().is_some() {
+            // The supervisor is about to notice.
+            drop(turn);
+            tokio::time::sleep(restarts::POLL).await;
+            return Ok(());
+        }
         let (mut sequence, mut slot) =
-            (Sequence::begin(self, Purpose::Explore, self.restarts.turn(None).await)?, Some(slot));
+            (Sequence::begin(self, Purpose::Explore.into(), Company::Others(turn))?, Some(slot));
         let restart = || self.restarts.on_offer().filter(|_| !self.is_over.is_cancelled());
-        let mut generator = Generator::new(self.shared.plan.seed, sequence.number);
+        let mut generator = Generator::new(self.shared.plan.seed, sequence.number)
+            .throttled(self.is_throttled.load(Relaxed));
         let triggers = self.triggers_to_avoid(sequence.number);
         let (mut new_failure, mut has_failed) = (None, false);
         while new_failure.is_none()
@@ -187,93 +257,51 @@ impl Explorer<'_> {
             match sequence.perform(step, |rule, steps| self.is_known(rule, steps)).await? {
                 Ended::Legally => {}
                 Ended::Unknown => break,
-                Ended::Wrongly { rule, model_holds } if !self.is_known(&rule, &sequence.steps) => {
-                    new_failure = Some((rule, model_holds));
+                Ended::Wrongly(wrong) if !self.is_known(&wrong.rule, &sequence.steps) => {
+                    new_failure = Some(wrong)
                 }
-                Ended::Wrongly { .. } => {
+                Ended::Wrongly(wrong) => {
                     has_failed = true;
-                    if !is_read {
+                    if is_read {
+                        // A later failure is repeated without it, and so gets its own name.
+                        sequence.steps.pop();
+                    } else if !wrong.is_isolated {
                         break;
                     }
                 }
             }
         }
-        let (number, steps) = (sequence.number, sequence.end().await);
         drop(slot);
-        let is_followed = match new_failure {
-            Some((rule, model_holds)) => {
-                self.follow_up_unless_busy(Failed { steps, rule }, model_holds).await?
+        let (number, steps) = (sequence.number, sequence.steps.clone());
+        let following = async {
+            match new_failure {
+                Some(wrong) => self.follow_up_unless_busy(Failed { steps, wrong }).await,
+                None => Ok(has_failed),
             }
-            None => has_failed,
         };
+        let is_followed = futures::join!(sequence.linger(), following).1?;
         if is_followed { self.note(&Note::Followed { sequence: number }) } else { Ok(()) }
     }
 
-    /// A sequence now and then risks one known defect, since another defect may need the same steps.
+    /// A sequence now and then risks one known defect, since another defect may need the same steps. A crash would cost too much.
     fn triggers_to_avoid(&self, sequence: u32) -> Vec<Trigger> {
         let known = self.known.lock();
-        let avoided =
-            (sequence..).zip(known.iter()).filter(|(turn, _)| !turn.is_multiple_of(RISKED_ONE_IN));
-        avoided.map(|(_, one)| one.trigger.clone()).collect()
+        let is_avoided = |(turn, one): &(u32, &Known)| {
+            !turn.is_multiple_of(RISKED_ONE_IN) || one.rule == Rule::of_crash()
+        };
+        (sequence..)
+            .zip(known.iter())
+            .filter(is_avoided)
+            .map(|(_, one)| one.trigger.clone())
+            .collect()
     }
 
-    async fn follow_up_unless_busy(
-        &self,
-        failed: Failed,
-        model_holds: bool,
-    ) -> Result<bool, RecorderError> {
-        let count = self.following.lock().entry(failed.rule.clone()).or_default().clone();
+    async fn follow_up_unless_busy(&self, failed: Failed) -> Result<bool, RecorderError> {
+        let count = self.following.lock().entry(failed.wrong.rule.clone()).or_default().clone();
         // It is like the ones before it. If they are confirmed and it has another cause, that comes up again.
         let is_busy = count.fetch_add(1, Relaxed) >= FOLLOW_UPS_A_RULE;
-        let outcome = if is_busy { Ok(true) } else { self.follow_up(failed, model_holds).await };
+        let outcome = if is_busy { Ok(true) } else { self.follow_up(failed).await };
         count.fetch_sub(1, Relaxed);
         outcome
-    }
-
-    /// Never returns, unless the history cannot be written.
-    async fn restart_now_and_then(
-        &self,
-        current: &CurrentFault,
-        stop: &CancellationToken,
-    ) -> Result<(), RecorderError> {
-        let (mut rest, mut fault) = (REST, 0);
-        loop {
-            // Once the time is over, only sequences that wait for a restart are left.
-            self.is_over.run_until_cancelled(self.restarts.rest(rest)).await;
-            tokio::time::sleep(REST).await;
-            let restart = async |kind| {
-                let began = Instant::now();
-                nemesis::run(self.cluster, &self.plan_of_restart(kind, fault), current, stop)
-                    .await?;
-                let is_ready = self.scout.await_readiness().await;
-                if !is_ready {
-                    self.restarts.demand();
-                }
-                (rest, fault) =
-                    (if is_ready { REST_FACTOR * began.elapsed() } else { REST }, fault + 1);
-                Ok::<(), RecorderError>(())
-            };
-            self.restarts.serve(restart).await?;
-        }
-    }
-
-    /// A plan that ends all brokers at once, and starts them again.
-    fn plan_of_restart(&self, kind: RestartKind, fault: u32) -> Shared {
-        let (mut plan, f) = (
-            self.shared.plan.clone(),
-            if kind == RestartKind::Kill { FaultType::Kill } else { FaultType::Stop },
-        );
-        plan.schedule = vec![PlannedFault {
-            fault,
-            at_ms: 0,
-            duration_ms: 0,
-            on: None,
-            f: f.into(),
-            target: Target::All,
-            partition: 0,
-            pick: 0,
-            with: BTreeMap::new(),
-        }];
-        self.shared.with_plan(plan, self.shared.progress.clone())
     }
 }

@@ -5,13 +5,12 @@ use perjury_sequences::operations::RestartKind;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
-use tokio::time::Instant;
 
 /// How many sequences send requests at a time, shrinking included.
 const TURNS: u32 = 48;
 /// Further random sequences get no restart while so many wait, since their topics make it slow.
 const WAITING_MAX: usize = 150;
-const POLL: Duration = Duration::from_millis(100);
+pub(crate) const POLL: Duration = Duration::from_millis(100);
 
 /// The right to send requests. No restart begins while anybody has it.
 pub(crate) type Turn<'r> = Option<SemaphorePermit<'r>>;
@@ -69,12 +68,9 @@ impl Restarts {
         self.reservations.load(Relaxed) > 0
     }
 
-    /// Lets random sequences run for so long, unless a follow-up or a hang needs a restart sooner.
-    pub(crate) async fn rest(&self, length: Duration) {
-        let began = Instant::now();
-        while began.elapsed() < length && !self.is_reserved() && !self.is_due() {
-            tokio::time::sleep(POLL).await;
-        }
+    /// Whether a follow-up or a hang needs the next restart soon.
+    pub(crate) fn is_urgent(&self) -> bool {
+        self.is_reserved() || self.is_due()
     }
 
     /// Waits for a turn after which the next restart is of this kind, if one is named.
@@ -112,25 +108,31 @@ impl Restarts {
         self.is_needed.load(Relaxed) && self.next_kind().is_some()
     }
 
-    /// Calls `restart` if any sequence waits for that, and goes on to the other kind.
-    pub(crate) async fn serve<E>(
-        &self,
-        restart: impl AsyncFnOnce(RestartKind) -> Result<(), E>,
-    ) -> Result<(), E> {
-        if self.waiting.lock().is_empty()
-            && self.wanting_other.load(Relaxed) == 0
-            && !self.is_needed.load(Relaxed)
-        {
-            return Ok(());
-        }
-        let _all = self.turns.acquire_many(TURNS).await;
-        // Dropping the senders lets their sequences go on.
+    /// Waits until no sequence sends requests, and keeps it so.
+    pub(crate) async fn all_turns(&self) -> Turn<'_> {
+        self.turns.acquire_many(TURNS).await.ok()
+    }
+
+    /// Whether anybody waits for a restart, or for the other kind.
+    pub(crate) fn is_wanted(&self) -> bool {
+        !self.waiting.lock().is_empty()
+            || self.wanting_other.load(Relaxed) > 0
+            || self.is_needed.load(Relaxed)
+    }
+
+    /// Returns the kind of the restart that the caller, who holds all turns, has to carry out. The next one is of the other kind. The
+    /// waiting sequences go on when they get a turn.
+    pub(crate) fn take_next(&self) -> Option<RestartKind> {
         let waiting = std::mem::take(&mut *self.waiting.lock());
         let is_needed = self.is_needed.swap(false, Relaxed);
-        if let Some(kind) = self.next_kind().filter(|_| is_needed || !waiting.is_empty()) {
-            restart(kind).await?;
-        }
+        let kind = self.next_kind().filter(|_| is_needed || !waiting.is_empty());
         self.kinds.lock().reverse();
-        Ok(())
+        kind
+    }
+
+    /// Lets the waiting sequences go on without a restart, since a crash has ended them.
+    pub(crate) fn dismiss(&self) {
+        self.waiting.lock().clear();
+        self.is_needed.store(false, Relaxed);
     }
 }

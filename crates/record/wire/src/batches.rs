@@ -28,6 +28,11 @@ pub(crate) fn whole_batches(mut bytes: &[u8]) -> impl Iterator<Item = Batch<'_>>
     })
 }
 
+/// The headers of the whole batches in these bytes. They are never compressed.
+pub fn headers(bytes: &[u8]) -> impl Iterator<Item = Header> {
+    whole_batches(bytes).map(|batch| batch.header)
+}
+
 pub(crate) struct Batch<'b> {
     pub(crate) header: Header,
     bytes: &'b [u8],

@@ -1,67 +1,28 @@
-//! Checks a broker's responses against their requests and Kafka's protocol.
+//! Kafka's protocol, for all of Perjury that speaks or reads it: requests and responses, topic ids, record batches, a client, and the
+//! check of a response against its request.
 
 mod acknowledged;
+mod apis;
 mod batches;
-mod decoding;
-mod partitions;
+mod checker;
+mod client;
 pub mod records;
+mod request;
+mod response;
+mod topics;
 mod unserved;
 
+pub use apis::{Api, decode_request};
+pub use checker::{Exchange, ResponseChecker};
+pub use client::{Client, ClientError, Stream};
+pub use request::{Member, Request, RequestBody};
+pub use response::{PartitionResult, Response, Undecodable, decode_response};
+pub use topics::{Partition, TopicIds};
 pub use unserved::Demand;
+pub use uuid::Uuid;
 
-use acknowledged::Acknowledged;
-use bytes::{Buf, Bytes};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
-use perjury_history::responses::{Call, Defect, InvalidResponse, Unserved};
-use unserved::UnservedDemands;
-
-/// A request and its response. Each message has its header, and lacks the length of its frame.
-#[derive(Debug, Clone)]
-pub struct Exchange {
-    /// The id of the broker that answered.
-    pub broker: i32,
-    /// When it answered, in nanoseconds since any fixed moment.
-    pub time: i64,
-    /// The request.
-    pub request: Bytes,
-    /// The response.
-    pub response: Bytes,
-}
-
-/// Checks the responses of one cluster. It remembers which offsets they have acknowledged, and which demands they have not met.
-#[derive(Debug, Default)]
-pub struct ResponseChecker {
-    acknowledged: Acknowledged,
-    unserved: UnservedDemands,
-}
-
-impl ResponseChecker {
-    /// What is wrong with a response. One whose request cannot be read here passes.
-    pub fn check(&self, exchange: &Exchange) -> Vec<InvalidResponse> {
-        let Some(mut check) = Check::of(exchange) else { return Vec::new() };
-        match check.api {
-            ApiKey::Produce => partitions::produce(&mut check, &self.acknowledged, &self.unserved),
-            ApiKey::Fetch => partitions::fetch(&mut check, &self.unserved),
-            ApiKey::ListOffsets => partitions::list_offsets(&mut check),
-            ApiKey::OffsetCommit => partitions::offset_commit(&mut check),
-            ApiKey::TxnOffsetCommit => partitions::txn_offset_commit(&mut check),
-            ApiKey::OffsetFetch => partitions::offset_fetch(&mut check),
-            ApiKey::DeleteTopics => {
-                // A new topic of the same name gives out its offsets again.
-                self.acknowledged.forget();
-                decoding::any_response(&mut check)
-            }
-            _ => decoding::any_response(&mut check),
-        };
-        check.found
-    }
-
-    /// The latest responses to this demand, unless the last one met it.
-    pub fn unserved(&self, demand: &Demand) -> Option<Unserved> {
-        self.unserved.get(demand)
-    }
-}
 
 /// The name of an API, such as `Produce`.
 #[must_use]
@@ -79,38 +40,4 @@ pub fn error_name(code: i16) -> String {
         name.push(letter.to_ascii_uppercase());
     }
     name
-}
-
-/// The check of one response. Its steps return `None` when nothing more can be checked.
-struct Check<'e> {
-    exchange: &'e Exchange,
-    api: ApiKey,
-    version: i16,
-    found: Vec<InvalidResponse>,
-}
-
-impl<'e> Check<'e> {
-    fn of(exchange: &'e Exchange) -> Option<Self> {
-        let mut header = &exchange.request[..];
-        let api = ApiKey::try_from(header.try_get_i16().ok()?).ok()?;
-        let (version, known) = (header.try_get_i16().ok()?, api.valid_versions());
-        (known.min..=known.max).contains(&version).then(|| Check {
-            exchange,
-            api,
-            version,
-            found: Vec::new(),
-        })
-    }
-
-    /// `detail` completes the sentence "The response …".
-    fn report(
-        &mut self,
-        defect: Defect,
-        key: Option<String>,
-        detail: String,
-    ) -> &mut InvalidResponse {
-        let Exchange { broker, time, .. } = *self.exchange;
-        let call = Call { broker, api: api_name(self.api as i16), version: self.version };
-        self.found.push_mut(InvalidResponse::new(defect, call, time, key, detail))
-    }
 }

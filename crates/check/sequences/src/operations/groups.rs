@@ -4,13 +4,25 @@ use super::offsets::GROUPS;
 use super::{Effect, Operation, is_default, named};
 use crate::answer::Answer;
 use crate::departure::{Departure, Expected, Judged};
+use crate::errors::{NO_MEMBER, accepted};
+use crate::feature::Feature;
 use crate::generator::Draw;
 use crate::model::Model;
-use perjury_report::catalogue::sequences::CHANGED_DATA;
+use crate::problem::*;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 const CONSUMER_PROTOCOL: &str = "ConsumerGroupHeartbeat";
+
+/// After any error, the model cannot tell whether the group has a member. The `legal` ones end the sequence without a finding.
+fn unless_refused(answer: &Answer, legal: &[&'static str], doing: &str) -> Judged {
+    match (accepted(answer, legal), &answer.error) {
+        (Ok(false) | Err(Departure::Refused(_)), Some(error)) => {
+            Err(Departure::Unknown(format!("{doing} a group ended with {error}")))
+        }
+        (judged, _) => judged.map(drop),
+    }
+}
 
 /// Joins a group. With the classic protocol, the member then assigns partition 0 of its topic to itself by SyncGroup.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -48,8 +60,8 @@ impl Effect for JoinGroup {
         Some(if self.consumer_protocol { CONSUMER_PROTOCOL } else { "JoinGroup" })
     }
 
-    fn features(&self) -> Vec<String> {
-        named([(true, "a member of a group"), (self.consumer_protocol, "the protocol of KIP-848")])
+    fn features(&self) -> Vec<Feature> {
+        named([(true, Feature::Member), (self.consumer_protocol, Feature::ConsumerProtocol)])
     }
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
@@ -57,18 +69,24 @@ impl Effect for JoinGroup {
         model.groups.get(&self.group).is_none_or(|group| group.member.is_none()).then_some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
-        if let Some(error) = &answer.error {
-            return Err(Departure::Unknown(format!("joining a group ended with {error}")));
-        }
-        model.groups.entry(self.group.clone()).or_default().member = Some(self.consumer_protocol);
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
+        // On a busy machine, the rebalance may time out between JoinGroup and SyncGroup.
+        let legal = [
+            "UNKNOWN_MEMBER_ID",
+            "REBALANCE_IN_PROGRESS",
+            "GROUP_ID_NOT_FOUND",
+            "INCONSISTENT_GROUP_PROTOCOL",
+            "INVALID_SESSION_TIMEOUT",
+        ];
+        unless_refused(answer, &legal, "joining")?;
+        let group = model.groups.entry(self.group.clone()).or_default();
+        (group.member, group.topic) = (Some(self.consumer_protocol), self.topic.clone());
         if self.consumer_protocol || answer.value.as_deref() == Some(JoinGroup::OWN_ASSIGNMENT) {
             return Ok(());
         }
         let expected =
             Expected::OneOf { field: "value", values: vec![JoinGroup::OWN_ASSIGNMENT.into()] };
-        Err(expected
-            .violated(&CHANGED_DATA, "a member does not get the assignment that its leader made"))
+        Err(expected.violated(&ASSIGNMENT_CHANGED))
     }
 }
 
@@ -103,8 +121,8 @@ impl Effect for LeaveGroup {
         Some(if self.consumer_protocol { CONSUMER_PROTOCOL } else { "LeaveGroup" })
     }
 
-    fn features(&self) -> Vec<String> {
-        named([(true, "a member that leaves")])
+    fn features(&self) -> Vec<Feature> {
+        vec![Feature::Leaving]
     }
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
@@ -112,12 +130,10 @@ impl Effect for LeaveGroup {
         Some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
         // A broker may have forgotten the member at a restart, or after its session.
-        if let Some(error) =
-            answer.error.as_ref().filter(|_| !answer.has_error(&["UNKNOWN_MEMBER_ID"]))
-        {
-            return Err(Departure::Unknown(format!("leaving a group ended with {error}")));
+        if !answer.has_error(&["UNKNOWN_MEMBER_ID"]) {
+            unless_refused(answer, &NO_MEMBER, "leaving")?;
         }
         if let Some(group) = model.groups.get_mut(&self.group) {
             group.former_member = group.member.take();

@@ -1,8 +1,9 @@
 //! The operations. Each is one type that says how to draw it, and what it does to the model.
 //!
-//! A refusal is legal wherever an operation does not say otherwise. It must have no effect, which later reads check.
+//! Each says which errors it may get. A refusal must have no effect, which later reads check.
 #![expect(missing_docs, reason = "the fields have the names of Kafka's protocol")]
 
+mod delete_records;
 mod fetch;
 mod groups;
 mod list_offsets;
@@ -14,28 +15,25 @@ mod share;
 mod topics;
 mod transactions;
 
-pub use fetch::{DeleteRecords, Fetch, Origin};
+pub use delete_records::DeleteRecords;
+pub use fetch::{Fetch, LongPoll, Origin, Point};
 pub use groups::{JoinGroup, LeaveGroup};
 pub use list_offsets::{ListOffsets, Target};
 pub use offsets::{CommitOffset, Committer, DeleteOffsets, FetchOffset};
 pub use pauses::{Restart, RestartKind, Wait};
-pub use produce::{Attempt, Batch, Codec, NewRecord, Produce};
-pub(crate) use settings::general;
+pub use produce::{Attempt, Batch, Codec, Flaw, NewRecord, Produce};
 pub use settings::{AlterSetting, DescribeSetting};
 pub use share::{Acknowledgement, ShareFetch};
 pub use topics::{AddPartitions, CreateTopic, DeleteTopic, DescribeTopic};
 pub use transactions::{EndTransaction, InitProducer};
+pub(crate) use {produce::PADDING_MAX, topics::PARTITIONS_MAX};
 
 use crate::answer::Answer;
-use crate::departure::{Departure, Judged};
+use crate::departure::Judged;
+use crate::feature::Feature;
 use crate::generator::Draw;
 use crate::model::Model;
 use std::ops::RangeInclusive;
-
-/// The features that others imply, or that a title would repeat.
-pub(crate) const PRODUCER_ID: &str = "a producer id";
-pub(crate) const TRANSACTION: &str = "a transaction";
-pub(crate) const LOOKUP_PREFIX: &str = "a lookup ";
 
 const ANY_VERSION: RangeInclusive<i16> = 0..=i16::MAX;
 
@@ -61,13 +59,13 @@ pub(crate) trait Effect: std::fmt::Display {
     fn api(&self) -> Option<&'static str>;
 
     /// See [`crate::Step::features`].
-    fn features(&self) -> Vec<String>;
+    fn features(&self) -> Vec<Feature>;
 
     /// Works out what depends on the state. Returns `None` if the operation makes no sense there.
     fn fit(&mut self, model: &Model<'_>) -> Option<()>;
 
     /// Checks the answer, and changes the model.
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged;
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, version: i16) -> Judged;
 
     fn is_read(&self) -> bool {
         false
@@ -81,21 +79,16 @@ pub(crate) trait Effect: std::fmt::Display {
     fn is_about_missing_topic(&self, _model: &Model<'_>) -> bool {
         false
     }
-}
 
-/// Ends an operation that was refused although Kafka accepts it.
-fn accepted(api: &str, answer: &Answer) -> Judged {
-    match &answer.error {
-        Some(error) => {
-            Err(Departure::Difference(format!("a legal {api} request is refused with {error}")))
-        }
-        None => Ok(()),
+    /// Whether no correct client sends it. A broker may then close the connection, or fail in any other way.
+    fn is_malformed(&self) -> bool {
+        false
     }
 }
 
 /// The features whose condition holds.
-fn named<const N: usize>(all: [(bool, &str); N]) -> Vec<String> {
-    all.into_iter().filter(|(holds, _)| *holds).map(|(_, name)| name.to_owned()).collect()
+fn named<const N: usize>(all: [(bool, Feature); N]) -> Vec<Feature> {
+    all.into_iter().filter(|(holds, _)| *holds).map(|(_, feature)| feature).collect()
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -1,11 +1,13 @@
 //! The committed offsets of groups.
 
-use super::{ANY_VERSION, Effect, Operation, accepted, is_default, named};
+use super::{ANY_VERSION, Effect, Operation, is_default, named};
 use crate::answer::{Answer, Committed};
-use crate::departure::{Expected, Judged};
+use crate::departure::{Departure, Expected, Judged};
+use crate::errors::{FENCING, NO_MEMBER, accepted, refused};
+use crate::feature::Feature;
 use crate::generator::Draw;
 use crate::model::{Model, PendingCommit, Place, Position};
-use perjury_report::catalogue::sequences::{CHANGED_DATA, MISSING_DATA, UNEXPECTED_DATA};
+use crate::problem::*;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::fmt;
@@ -15,6 +17,16 @@ use std::ops::RangeInclusive;
 pub(super) const GROUPS: [&str; 4] = ["g1", "g1", "g1", "g2"];
 /// From this version on, OffsetCommit has the epoch of a member of KIP-848.
 const MEMBER_EPOCH_VERSION: i16 = 9;
+/// From these versions on, OffsetCommit and TxnOffsetCommit have a leader epoch.
+const LEADER_EPOCH_VERSIONS: [i16; 2] = [6, 2];
+
+/// Whether a group has a member, or may have got its former one back at a restart.
+fn may_have_member(model: &Model<'_>, group: &str) -> bool {
+    let group = model.groups.get(group);
+    group.is_some_and(|one| {
+        one.member.is_some() || (one.former_member.is_some() && !model.restarts.is_empty())
+    })
+}
 
 /// Who commits.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +49,9 @@ pub struct CommitOffset {
     pub offset: i64,
     #[serde(default, skip_serializing_if = "is_default")]
     pub metadata: String,
+    /// That of the last record which was read, by which a consumer detects truncation (KIP-320).
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub leader_epoch: Option<i32>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub by: Committer,
     /// The producer in whose transaction it is.
@@ -52,6 +67,36 @@ impl CommitOffset {
             Committer::Outsider => None,
             Committer::Member => group.member,
             Committer::FormerMember => group.former_member,
+        }
+    }
+
+    /// Whether the commit was accepted.
+    fn check(&self, model: &Model<'_>, answer: &Answer) -> Result<bool, Departure> {
+        let (producer, is_active) = (
+            self.producer.as_ref().and_then(|name| model.producers.get(name)),
+            answer.has_member == Some(true),
+        );
+        match (self.by, producer) {
+            (Committer::FormerMember, _) => {
+                let may_be_back = answer.error.is_none() && !model.restarts.is_empty();
+                refused(answer, &NO_MEMBER, &FORMER_MEMBER_COMMITS)
+                    .map(|()| false)
+                    .map_err(|one| one.unless(may_be_back))
+            }
+            (_, Some(producer)) if answer.has_error(&FENCING) => Err(match producer.has_met_kill {
+                true => super::transactions::aborted_by_kill(),
+                false => Expected::Success.violated(&PRODUCER_REFUSED),
+            }),
+            (Committer::Outsider, None) if is_active => {
+                refused(answer, &NO_MEMBER, &OUTSIDER_COMMITS).map(|()| false)
+            }
+            (Committer::Member, _) if is_active && answer.has_error(&NO_MEMBER) => {
+                Err(Expected::Success.violated(&MEMBER_REFUSED))
+            }
+            // A broker may forget a member.
+            _ => {
+                accepted(answer, if may_have_member(model, &self.group) { &NO_MEMBER } else { &[] })
+            }
         }
     }
 }
@@ -75,6 +120,7 @@ impl Operation for CommitOffset {
             } else {
                 String::new()
             },
+            leader_epoch: (draw.uses("leader epochs") && draw.one_in(2)).then_some(0),
             by: draw
                 .pick(members)
                 .filter(|_| producer.is_none() && draw.one_in(2))
@@ -86,6 +132,7 @@ impl Operation for CommitOffset {
     fn simpler(&self) -> Vec<Self> {
         vec![
             Self { metadata: String::new(), ..self.clone() },
+            Self { leader_epoch: None, ..self.clone() },
             Self { by: Committer::Outsider, ..self.clone() },
             Self { producer: None, ..self.clone() },
         ]
@@ -97,21 +144,26 @@ impl Effect for CommitOffset {
         Some(if self.producer.is_some() { "TxnOffsetCommit" } else { "OffsetCommit" })
     }
 
-    fn features(&self) -> Vec<String> {
+    fn features(&self) -> Vec<Feature> {
         named([
-            (self.producer.is_none(), "OffsetCommit"),
-            (self.producer.is_some(), "TxnOffsetCommit"),
-            (!self.metadata.is_empty(), "metadata in a commit"),
-            (self.by == Committer::FormerMember, "a former member"),
+            (self.producer.is_none(), Feature::OffsetCommit),
+            (self.producer.is_some(), Feature::TxnOffsetCommit),
+            (!self.metadata.is_empty(), Feature::CommitMetadata),
+            (self.leader_epoch.is_some(), Feature::CommitEpoch),
+            (self.by == Committer::FormerMember, Feature::FormerMember),
         ])
     }
 
     fn versions(&self, model: &Model<'_>) -> RangeInclusive<i16> {
-        match &self.producer {
+        let (oldest, newest) = match &self.producer {
             Some(name) => super::transactions::versions_for(model.producers.get(name)),
             None if self.member(model) == Some(true) => MEMBER_EPOCH_VERSION..=i16::MAX,
             None => ANY_VERSION,
         }
+        .into_inner();
+        let with_epoch =
+            self.leader_epoch.map(|_| LEADER_EPOCH_VERSIONS[usize::from(self.producer.is_some())]);
+        oldest.max(with_epoch.unwrap_or(0))..=newest
     }
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
@@ -123,23 +175,14 @@ impl Effect for CommitOffset {
         }
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
-        let has_member = model.groups.get(&self.group).is_some_and(|group| group.member.is_some());
-        if let Some(producer) =
-            self.producer.as_ref().and_then(|name| model.producers.get_mut(name))
-        {
-            producer.is_in_transaction = true;
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
+        self.producer.iter().for_each(|name| model.begin_transaction(name));
+        if !self.check(model, answer)? {
+            return Ok(());
         }
-        match (self.by, &answer.error) {
-            (Committer::FormerMember, None) => {
-                return Err(Expected::Refusal
-                    .violated(&UNEXPECTED_DATA, "a member that has left can commit"));
-            }
-            // A group with a member refuses outsiders, and a broker may forget a member.
-            (by, Some(_)) if has_member || by != Committer::Outsider => return Ok(()),
-            _ => accepted(self.api().unwrap_or_default(), answer)?,
-        }
-        let committed = Committed { offset: self.offset, metadata: self.metadata.clone() };
+        let leader_epoch = Some(self.leader_epoch.unwrap_or(-1));
+        let committed =
+            Committed { offset: self.offset, metadata: self.metadata.clone(), leader_epoch };
         let position = model.position(&self.group, &self.place);
         position.changes += 1;
         let changes = position.changes;
@@ -155,7 +198,12 @@ impl Effect for CommitOffset {
                     changes,
                 });
             }
-            None => model.position(&self.group, &self.place).possible = vec![committed],
+            None => {
+                let position = model.position(&self.group, &self.place);
+                position.possible = vec![committed];
+                // A marker that is still on its way may bring its offset after this one.
+                position.meanwhile.clone_from(&position.of_transactions);
+            }
         }
         Ok(())
     }
@@ -166,6 +214,9 @@ impl fmt::Display for CommitOffset {
         write!(f, "commit offset {} of {} for group {}", self.offset, self.place, self.group)?;
         if !self.metadata.is_empty() {
             write!(f, ", with metadata {:?}", self.metadata)?;
+        }
+        if let Some(epoch) = self.leader_epoch {
+            write!(f, ", with leader epoch {epoch}")?;
         }
         match (&self.producer, self.by) {
             (Some(producer), _) => write!(f, ", in the transaction of producer {producer}"),
@@ -197,8 +248,8 @@ impl Effect for FetchOffset {
         Some("OffsetFetch")
     }
 
-    fn features(&self) -> Vec<String> {
-        named([(true, "OffsetFetch")])
+    fn features(&self) -> Vec<Feature> {
+        vec![Feature::OffsetFetch]
     }
 
     fn is_read(&self) -> bool {
@@ -209,30 +260,42 @@ impl Effect for FetchOffset {
         model.log(&self.place).map(drop)
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
         let position =
             model.groups.get(&self.group).and_then(|group| group.positions.get(&self.place));
-        let Position { possible, .. } = position.cloned().unwrap_or_default();
-        let expected = Expected::OneOf {
-            field: "committed",
-            values: possible.iter().map(|one| json!([one.offset, one.metadata])).collect(),
+        let Position { possible, mut meanwhile, .. } = position.cloned().unwrap_or_default();
+        let Some(got) = answer.committed.as_ref().filter(|_| answer.error.is_none()) else {
+            return match accepted(answer, &["GROUP_ID_NOT_FOUND"]) {
+                judged if possible.contains(&Committed::NONE) => judged.map(drop),
+                _ => Err(Expected::Success.violated(&COMMIT_UNREADABLE).unless(
+                    meanwhile.contains(&Committed::NONE)
+                        && answer.has_error(&["GROUP_ID_NOT_FOUND"]),
+                )),
+            };
         };
-        match answer.committed.as_ref().filter(|_| answer.error.is_none()) {
-            Some(got) if possible.contains(got) => Ok(()),
-            None if possible.contains(&Committed::NONE) => accepted("OffsetFetch", answer),
-            None => {
-                Err(Expected::Success.violated(&MISSING_DATA, "a committed offset cannot be read"))
+        // The deletion of an earlier topic with this name reaches the coordinator some time later.
+        meanwhile
+            .extend(model.former_ids.contains_key(&self.place.topic).then_some(Committed::NONE));
+        let is_alike =
+            |one: &&Committed| (one.offset, &one.metadata) == (got.offset, &got.metadata);
+        let is_it = |one: &Committed| {
+            is_alike(&one) && got.leader_epoch.is_none_or(|epoch| Some(epoch) == one.leader_epoch)
+        };
+        let values = possible.iter().map(|one| json!([one.offset, one.metadata])).collect();
+        let expected = Expected::OneOf { field: "committed", values };
+        let departure = match possible.iter().find(is_alike) {
+            _ if possible.iter().any(is_it) => return Ok(()),
+            Some(one) => {
+                Expected::OneOf { field: "leader_epoch", values: vec![one.leader_epoch.into()] }
+                    .violated(&COMMIT_EPOCH)
             }
-            Some(got) if possible.iter().any(|one| one.offset == got.offset) => {
-                Err(expected.violated(&CHANGED_DATA, "the metadata of a commit has changed"))
+            None if possible.iter().any(|one| one.offset == got.offset) => {
+                expected.violated(&COMMIT_METADATA)
             }
-            Some(got) if got.offset < 0 => {
-                Err(expected.violated(&MISSING_DATA, "a committed offset is lost"))
-            }
-            Some(_) => {
-                Err(expected.violated(&CHANGED_DATA, "a group has a wrong committed offset"))
-            }
-        }
+            None if got.offset < 0 => expected.violated(&COMMIT_LOST),
+            None => expected.violated(&COMMIT_WRONG),
+        };
+        Err(departure.unless(meanwhile.iter().any(is_it)))
     }
 }
 
@@ -264,8 +327,8 @@ impl Effect for DeleteOffsets {
         Some(if self.place.is_some() { "OffsetDelete" } else { "DeleteGroups" })
     }
 
-    fn features(&self) -> Vec<String> {
-        self.api().map(str::to_owned).into_iter().collect()
+    fn features(&self) -> Vec<Feature> {
+        vec![if self.place.is_some() { Feature::OffsetDelete } else { Feature::DeleteGroups }]
     }
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
@@ -273,12 +336,23 @@ impl Effect for DeleteOffsets {
         self.place.as_ref().map_or(Some(()), |place| model.log(place).map(drop))
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
-        // Kafka refuses this for a group that has a member, or that has nothing left.
-        let Some(group) = model.groups.get_mut(&self.group).filter(|_| answer.error.is_none())
-        else {
-            return Ok(());
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
+        const IN_USE: [&str; 2] = ["NON_EMPTY_GROUP", "GROUP_SUBSCRIBED_TO_TOPIC"];
+        let mut legal =
+            Vec::from_iter(IN_USE.into_iter().filter(|_| may_have_member(model, &self.group)));
+        let Some(group) = model.groups.get_mut(&self.group) else { return Ok(()) };
+        if answer.has_member == Some(true)
+            && self.place.as_ref().is_none_or(|only| only.topic == group.topic)
+        {
+            return refused(answer, &IN_USE, &ACTIVE_GROUP_DELETED);
+        }
+        let may_be_gone = |one: &Position| {
+            one.possible.iter().chain(&one.meanwhile).any(|one| *one == Committed::NONE)
         };
+        legal.extend(group.positions.values().all(may_be_gone).then_some("GROUP_ID_NOT_FOUND"));
+        if !accepted(answer, &legal)? {
+            return Ok(());
+        }
         let is_meant = |place: &Place| self.place.as_ref().is_none_or(|only| only == place);
         for (_, position) in group.positions.iter_mut().filter(|(place, _)| is_meant(place)) {
             position.possible = [&[Committed::NONE], &position.of_transactions[..]].concat();

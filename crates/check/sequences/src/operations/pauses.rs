@@ -3,6 +3,7 @@
 use super::{Effect, Operation, named};
 use crate::answer::Answer;
 use crate::departure::Judged;
+use crate::feature::Feature;
 use crate::generator::Draw;
 use crate::model::Model;
 use serde::{Deserialize, Serialize};
@@ -36,15 +37,15 @@ impl Effect for Wait {
         None
     }
 
-    fn features(&self) -> Vec<String> {
-        named([(true, "a wait")])
+    fn features(&self) -> Vec<Feature> {
+        vec![Feature::Wait]
     }
 
     fn fit(&mut self, _: &Model<'_>) -> Option<()> {
         Some(())
     }
 
-    fn apply(&self, _: &mut Model<'_>, _: &Answer) -> Judged {
+    fn apply(&self, _: &mut Model<'_>, _: &Answer, _: i16) -> Judged {
         Ok(())
     }
 }
@@ -87,8 +88,8 @@ impl Effect for Restart {
         None
     }
 
-    fn features(&self) -> Vec<String> {
-        named([(true, "a restart"), (self.how == RestartKind::Kill, "a kill")])
+    fn features(&self) -> Vec<Feature> {
+        named([(true, Feature::Restart), (self.how == RestartKind::Kill, Feature::Kill)])
     }
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
@@ -103,11 +104,19 @@ impl Effect for Restart {
         (kinds.contains(&self.how) && is_next && !may_lose_data).then_some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, _: &Answer) -> Judged {
+    fn apply(&self, model: &mut Model<'_>, _: &Answer, _: i16) -> Judged {
+        let is_kill = self.how == RestartKind::Kill;
         model.restarts.push(self.how);
         for log in model.topics.values_mut().flat_map(|topic| &mut topic.logs) {
-            log.may_start_earlier |= self.how == RestartKind::Kill && log.start > 0;
+            log.may_start_earlier |= is_kill && log.start > 0;
+            log.may_have_aborted |= is_kill && !log.open.is_empty();
+            // A coordinator that starts sends the markers of its last transactions again.
+            (log.seen_end, log.markers_max) = (0, 2 * log.markers_max);
         }
+        model
+            .producers
+            .values_mut()
+            .for_each(|one| one.has_met_kill |= is_kill && one.is_in_transaction);
         Ok(())
     }
 }

@@ -1,11 +1,13 @@
 //! Writes.
 
-use super::{Effect, Operation, accepted, is_default, named};
+use super::{Effect, Operation, is_default, named};
 use crate::answer::{Answer, Content, StoredRecord, time};
-use crate::departure::{Departure, Expected, Judged, demand_within};
+use crate::departure::{Departure, Expected, Judged, demand_within, worst};
+use crate::errors::{DENIED, FENCING, accepted, refused};
+use crate::feature::Feature;
 use crate::generator::Draw;
-use crate::model::{Acknowledged, Model, Place, State, Written};
-use perjury_report::catalogue::sequences::{REFUSED_REQUEST, UNEXPECTED_DATA, WRONG_ANSWER};
+use crate::model::{Acknowledged, MARKERS_MAX, Model, Place, State, Written};
+use crate::problem::*;
 use perjury_report::words;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -14,14 +16,20 @@ use std::ops::RangeInclusive;
 /// Milliseconds from the start of the sequence. They are few, so that records tie and come out of order.
 const TIMESTAMPS: [i64; 8] = [-9_000, -500, 0, 0, 100, 500, 2_000, 9_000];
 /// Larger records would make the search slow.
-const PADDING_MAX: i64 = 1 << 20;
-/// A broker may answer with any offset, and the model adds to it.
-const OFFSET_MAX: i64 = i64::MAX / 2;
+pub(crate) const PADDING_MAX: i64 = 1 << 20;
 /// From this version on, Produce adds its partitions to the transaction (KIP-890).
 const NEW_PROTOCOL_VERSION: i16 = 12;
-/// A correct producer never gets these errors from a partition that remembers it.
-const OF_PRODUCER_STATE: [&str; 3] =
-    ["OUT_OF_ORDER_SEQUENCE_NUMBER", "INVALID_PRODUCER_EPOCH", "PRODUCER_FENCED"];
+const OUT_OF_ORDER: &str = "OUT_OF_ORDER_SEQUENCE_NUMBER";
+const DUPLICATE: &str = "DUPLICATE_SEQUENCE_NUMBER";
+/// By these errors a broker refuses the contents of a batch, as the settings of its topic may demand.
+const OF_CONTENTS: [&str; 6] = [
+    "INVALID_RECORD",
+    "CORRUPT_MESSAGE",
+    "MESSAGE_TOO_LARGE",
+    "RECORD_LIST_TOO_LARGE",
+    "INVALID_TIMESTAMP",
+    "UNSUPPORTED_COMPRESSION_TYPE",
+];
 
 /// The codecs, with their numbers in a batch's attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,10 +57,50 @@ pub enum Attempt {
     Retry,
     /// A sequence number is left out.
     Gap,
+    /// It begins with the last sequence number of the batch before it, and goes beyond that.
+    Overlap,
     /// An idempotent producer raises its epoch, and begins at sequence number 0 (KIP-360).
     RaisedEpoch,
     /// By the instance that the last InitProducerId has replaced.
     Fenced,
+}
+
+/// What makes a write malformed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Flaw {
+    Checksum,
+    /// The batch claims one more record than it has.
+    Count,
+    /// The batch is marked as a control batch, which only brokers write.
+    Control,
+    /// The request has `acks=2`.
+    Acks,
+    /// The topic has no partition with its number.
+    Partition,
+}
+
+impl Flaw {
+    fn feature(self) -> Feature {
+        match self {
+            Flaw::Checksum => Feature::WrongChecksum,
+            Flaw::Count => Feature::WrongCount,
+            Flaw::Control => Feature::ControlBatch,
+            Flaw::Acks => Feature::InvalidAcks,
+            Flaw::Partition => Feature::UnknownPartition,
+        }
+    }
+
+    fn check(self, answer: &Answer) -> Judged {
+        let own = match self {
+            Flaw::Acks => &["INVALID_REQUIRED_ACKS"][..],
+            Flaw::Partition => {
+                &["UNKNOWN_TOPIC_OR_PARTITION", "NOT_LEADER_OR_FOLLOWER", "UNKNOWN_TOPIC_ID"]
+            }
+            Flaw::Checksum | Flaw::Count | Flaw::Control => &OF_CONTENTS,
+        };
+        refused(answer, &[own, &["UNKNOWN_SERVER_ERROR"]].concat(), &MALFORMED_ACCEPTED)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -88,6 +136,8 @@ pub struct Produce {
     pub producer: Option<String>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub attempt: Attempt,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub flaw: Option<Flaw>,
 }
 
 impl NewRecord {
@@ -107,15 +157,17 @@ impl NewRecord {
         }
         if draw.option("empty values") {
             content.value = draw.pick([None, Some(String::new())]).flatten();
-        } else if draw.option("large values") {
+        } else if draw.option("large values") && !draw.is_throttled {
             let limit =
                 model.space.limit("max.message.bytes").unwrap_or(PADDING_MAX).min(PADDING_MAX);
             let padding = if draw.one_in(10) { limit - 200 } else { draw.range(50..=5_000) };
             content.value = Some(format!("r{id}+{}", padding.max(1)));
         }
         if draw.option("headers") {
-            let value = draw.pick([Some("v"), Some(""), None]).flatten();
-            content.headers = vec![("h".to_owned(), value.map(str::to_owned))];
+            // Their order is not that of their names.
+            let names = &["h", "a", "z"][..if draw.one_in(2) { 1 } else { 3 }];
+            let mut value = || draw.pick([Some("v"), Some(""), None]).flatten().map(str::to_owned);
+            content.headers = names.iter().map(|name| ((*name).to_owned(), value())).collect();
         }
         let timestamp =
             if draw.uses("timestamps") { draw.pick(TIMESTAMPS).unwrap_or(0) } else { 0 };
@@ -142,10 +194,33 @@ impl Produce {
         let mut record = NewRecord::plain(id);
         record.content.key = key;
         let batches = vec![Batch { place, sequence: 0, records: vec![record] }];
-        Produce { batches, acks: None, codec: None, producer: None, attempt: Attempt::Next }
+        Produce {
+            batches,
+            acks: None,
+            codec: None,
+            producer: None,
+            attempt: Attempt::Next,
+            flaw: None,
+        }
     }
 
-    fn records(&self) -> impl Iterator<Item = &NewRecord> {
+    /// The last batch of each producer in each partition, once more.
+    pub(crate) fn retries(model: &Model<'_>) -> impl Iterator<Item = Self> {
+        let last = model
+            .producers
+            .iter()
+            .flat_map(|(name, one)| one.last_batches.values().map(move |last| (name, last)));
+        last.filter(|(_, last)| remembers(model, &last.batch.place)).map(|(name, last)| Produce {
+            batches: vec![last.batch.clone()],
+            acks: None,
+            codec: None,
+            producer: Some(name.clone()),
+            attempt: Attempt::Retry,
+            flaw: None,
+        })
+    }
+
+    pub(crate) fn records(&self) -> impl Iterator<Item = &NewRecord> {
         self.batches.iter().flat_map(|batch| &batch.records)
     }
 
@@ -158,63 +233,71 @@ impl Produce {
     fn apply_to(&self, batch: &Batch, model: &mut Model<'_>, answer: &Answer) -> Judged {
         let producer = self.producer.as_ref().and_then(|name| model.producers.get(name));
         let Some((topic, log)) = model.log(&batch.place) else { return Ok(()) };
-        // A partition may forget a producer together with its records.
-        let remembers = topic.keeps_all() && log.start == 0;
-        let last = producer.and_then(|one| one.last_batches.get(&batch.place));
+        let may_be_unfit = topic.had_settings || topic.may_compact || self.is_large();
+        let with_contents =
+            |own: &[&'static str]| [own, if may_be_unfit { &OF_CONTENTS } else { &[] }].concat();
+        let is_misnumbered =
+            matches!(self.attempt, Attempt::Gap | Attempt::Overlap | Attempt::Retry);
         match (self.attempt, &answer.error) {
-            (Attempt::Fenced | Attempt::Gap, Some(_)) => Ok(()),
-            (Attempt::Fenced, None) => {
-                Err(Expected::Refusal.violated(&UNEXPECTED_DATA, "a fenced producer can write"))
+            (Attempt::Fenced, _) => refused(
+                answer,
+                &with_contents(&[&FENCING[..], &[OUT_OF_ORDER]].concat()),
+                &FENCED_WRITES,
+            ),
+            _ if producer.is_some_and(|one| one.has_met_kill) && answer.has_error(&FENCING) => {
+                Err(super::transactions::aborted_by_kill())
             }
-            (Attempt::Gap | Attempt::Retry, _) if !remembers => {
+            _ if is_misnumbered && !remembers(model, &batch.place) => {
                 Err(Departure::Unknown("a partition may have forgotten its producer".into()))
             }
-            (Attempt::Gap, None) => Err(Expected::Refusal
-                .violated(&WRONG_ANSWER, "a batch is accepted after a missing one")),
-            (Attempt::Retry, Some(_)) if answer.has_error(&["DUPLICATE_SEQUENCE_NUMBER"]) => Ok(()),
+            (Attempt::Gap, _) => refused(answer, &with_contents(&[OUT_OF_ORDER]), &GAP_ACCEPTED),
+            (Attempt::Overlap, _) => {
+                refused(answer, &with_contents(&[OUT_OF_ORDER, DUPLICATE]), &OVERLAP_ACCEPTED)
+            }
+            (Attempt::Retry, Some(_)) if answer.has_error(&[DUPLICATE]) => Ok(()),
             (Attempt::Retry, None) => {
-                let offset = last.map_or(-1, |last| last.offset);
-                demand_within(
-                    ("offset", answer.offset),
-                    offset..=offset,
-                    &UNEXPECTED_DATA,
-                    "a retry is not recognised",
-                )
+                let offset = producer
+                    .and_then(|one| one.last_batches.get(&batch.place))
+                    .map_or(-1, |last| last.offset);
+                demand_within(("offset", answer.offset), offset..=offset, &RETRY_WRITTEN)
             }
-            (_, Some(_)) if remembers && answer.has_error(&OF_PRODUCER_STATE) => {
-                Err(Expected::Success.violated(&REFUSED_REQUEST, "a correct producer is refused"))
+            (_, Some(_))
+                if producer.is_some()
+                    && (answer.has_error(&FENCING) || answer.has_error(&[OUT_OF_ORDER])) =>
+            {
+                match remembers(model, &batch.place) {
+                    true => Err(Expected::Success.violated(&PRODUCER_REFUSED)),
+                    false => Ok(()),
+                }
             }
-            (_, Some(_)) if topic.had_settings || topic.may_compact || self.is_large() => Ok(()),
+            (_, Some(_)) if may_be_unfit || answer.has_error(&DENIED) => {
+                accepted(answer, &OF_CONTENTS).map(drop)
+            }
             (_, Some(_)) if self.features().is_empty() => {
-                Err(Expected::Success.violated(&REFUSED_REQUEST, "a plain write is refused"))
+                Err(Expected::Success.violated(&WRITE_REFUSED))
             }
-            (_, Some(_)) => accepted("Produce", answer),
+            // A broker may have limits of its own, such as on codecs.
+            (_, Some(error)) if answer.has_error(&OF_CONTENTS) => {
+                Err(Departure::Refused(error.clone()))
+            }
+            (_, Some(_)) => accepted(answer, &[]).map(drop),
             (_, None) => {
                 let offset = if self.acks == Some(0) { Some(log.end) } else { answer.offset };
-                let mut judged = demand_within(
-                    ("offset", offset),
-                    log.ends(),
-                    &WRONG_ANSWER,
-                    "a batch gets a wrong offset",
-                );
-                // The batch is acknowledged even so, and a read shows what has become of it.
-                if let Err(Departure::Violation(mismatch)) = &mut judged {
-                    mismatch.model_holds = self.batches.len() == 1;
-                }
+                demand_within(("offset", offset), log.ends(), &BATCH_OFFSET)?;
                 let append_time = answer.timestamp.filter(|_| topic.may_use_append_time);
-                self.append(
-                    batch,
-                    model,
-                    offset.unwrap_or(0).min(OFFSET_MAX).max(log.end),
-                    append_time,
-                );
-                judged?;
-                match append_time == answer.timestamp {
-                    true => Ok(()),
-                    false => Err(Departure::Difference(
-                        "a Produce response has an append time for a topic with CreateTime".into(),
-                    )),
+                let start = answer.log_start_offset.map_or(Ok(()), |stated| {
+                    // Retention may have removed this batch already.
+                    let (lowest, highest) = log.starts(topic).into_inner();
+                    let own = i64::try_from(batch.records.len()).unwrap_or(0);
+                    let legal = lowest..=if topic.may_expire { highest + own } else { highest };
+                    demand_within(("log_start_offset", Some(stated)), legal, &LOG_START)
+                });
+                self.append(batch, model, offset.unwrap_or(0), append_time);
+                if append_time != answer.timestamp {
+                    return Err(Expected::OneOf { field: "timestamp", values: vec![().into()] }
+                        .violated(&APPEND_TIME));
                 }
+                start
             }
         }
     }
@@ -234,6 +317,9 @@ impl Produce {
             }
         }
         model.has_volatile_state |= self.acks.is_some();
+        if let Some(topic) = model.topics.get_mut(&batch.place.topic) {
+            topic.may_have_zstd |= self.codec == Some(Codec::Zstd);
+        }
         let Some(log) = model.log_mut(&batch.place) else { return };
         for (offset, NewRecord { id, timestamp, content }) in (offset..).zip(batch.records.clone())
         {
@@ -254,15 +340,22 @@ impl Produce {
             (producer.sequences, producer.last_batches) = Default::default();
         }
         if producer.is_transactional {
-            producer.is_in_transaction = true;
+            model.begin_transaction(name);
             for batch in &self.batches {
-                if let Some(log) = model.log_mut(&batch.place) {
-                    log.has_markers = true;
-                    log.open.entry(name.clone()).or_insert(log.end);
+                if let Some(log) =
+                    model.log_mut(&batch.place).filter(|log| !log.open.contains_key(name))
+                {
+                    log.markers_max += MARKERS_MAX;
+                    log.open.insert(name.clone(), log.end);
                 }
             }
         }
     }
+}
+
+/// Whether a partition has to remember its producers. It may forget one together with its records.
+fn remembers(model: &Model<'_>, place: &Place) -> bool {
+    model.log(place).is_some_and(|(topic, log)| topic.keeps_all() && log.start == 0)
 }
 
 impl Operation for Produce {
@@ -270,6 +363,19 @@ impl Operation for Produce {
     const IS_ESSENTIAL: bool = true;
 
     fn generate(model: &Model<'_>, draw: &mut Draw) -> Option<Self> {
+        if draw.uses("malformed requests") && draw.one_in(10) {
+            let flaw = draw.pick([
+                Flaw::Checksum,
+                Flaw::Count,
+                Flaw::Control,
+                Flaw::Acks,
+                Flaw::Partition,
+            ]);
+            return Some(Produce {
+                flaw,
+                ..Produce::plain(draw.place(model)?, draw.next_id(), None)
+            });
+        }
         let count = if draw.option("several partitions") { 3 } else { 1 };
         let places =
             std::collections::BTreeSet::from_iter((0..count).filter_map(|_| draw.place(model)));
@@ -280,8 +386,14 @@ impl Operation for Produce {
         };
         let batches = places.into_iter().map(batch).collect();
         let producer = draw.pick(model.producers.keys()).filter(|_| !draw.one_in(4)).cloned();
-        let unusual =
-            [Attempt::Retry, Attempt::Retry, Attempt::Gap, Attempt::RaisedEpoch, Attempt::Fenced];
+        let unusual = [
+            Attempt::Retry,
+            Attempt::Retry,
+            Attempt::Gap,
+            Attempt::Overlap,
+            Attempt::RaisedEpoch,
+            Attempt::Fenced,
+        ];
         let codecs = [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd];
         Some(Produce {
             batches,
@@ -292,6 +404,7 @@ impl Operation for Produce {
                 .filter(|_| producer.is_some() && draw.one_in(3))
                 .unwrap_or_default(),
             producer,
+            flaw: None,
         })
     }
 
@@ -333,28 +446,39 @@ impl Effect for Produce {
         Some("Produce")
     }
 
-    fn features(&self) -> Vec<String> {
+    fn features(&self) -> Vec<Feature> {
         let has = |is_it: fn(&Content) -> bool| self.records().any(|one| is_it(&one.content));
-        let mut all = named([
-            (self.batches.len() > 1, "several partitions in one request"),
-            (self.producer.is_some(), super::PRODUCER_ID),
-            (self.attempt == Attempt::Retry, "a retry"),
-            (self.attempt == Attempt::Gap, "a sequence gap"),
-            (self.attempt == Attempt::RaisedEpoch, "a raised epoch"),
-            (self.attempt == Attempt::Fenced, "a fenced producer"),
-            (self.is_large(), "a large record"),
-            (has(|one| one.key.as_deref() == Some("")), "an empty key"),
-            (has(|one| one.value.is_none()), "a null value"),
-            (has(|one| one.value.as_deref() == Some("")), "an empty value"),
-            (has(|one| !one.headers.is_empty()), "headers"),
-        ]);
-        all.extend(
-            self.acks
-                .map(|acks| format!("acks={acks}"))
-                .into_iter()
-                .chain(self.codec.map(|one| one.to_string())),
-        );
-        all
+        named([
+            (self.batches.len() > 1, Feature::SeveralPartitions),
+            (self.producer.is_some(), Feature::ProducerId),
+            (self.attempt == Attempt::Retry, Feature::Retry),
+            (self.attempt == Attempt::Gap, Feature::Gap),
+            (self.attempt == Attempt::RaisedEpoch, Feature::RaisedEpoch),
+            (self.attempt == Attempt::Fenced, Feature::Fenced),
+            (self.is_large(), Feature::LargeRecord),
+            (has(|one| one.key.as_deref() == Some("")), Feature::EmptyKey),
+            (has(|one| one.value.is_none()), Feature::NullValue),
+            (has(|one| one.value.as_deref() == Some("")), Feature::EmptyValue),
+            (has(|one| !one.headers.is_empty()), Feature::Headers),
+            (self.attempt == Attempt::Overlap, Feature::Overlap),
+            (self.acks == Some(0), Feature::NoAcks),
+            (self.acks == Some(1), Feature::LeaderAcks),
+            (self.codec == Some(Codec::Gzip), Feature::Gzip),
+            (self.codec == Some(Codec::Snappy), Feature::Snappy),
+            (self.codec == Some(Codec::Lz4), Feature::Lz4),
+            (self.codec == Some(Codec::Zstd), Feature::Zstd),
+        ])
+        .into_iter()
+        .chain(self.flaw.map(Flaw::feature))
+        .collect()
+    }
+
+    fn is_malformed(&self) -> bool {
+        self.flaw.is_some()
+    }
+
+    fn is_about_missing_topic(&self, _: &Model<'_>) -> bool {
+        self.flaw == Some(Flaw::Partition)
     }
 
     fn versions(&self, model: &Model<'_>) -> RangeInclusive<i16> {
@@ -369,10 +493,11 @@ impl Effect for Produce {
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
         self.batches.retain(|batch| model.log(&batch.place).is_some());
         let (topic, log) = model.log(&self.batches.first()?.place)?;
+        (self.flaw.is_none() || model.space.takes_malformed).then_some(())?;
         // Without a response, the model has to be sure that the batch is accepted, and at which offset.
         let is_predictable = !topic.had_settings
             && !topic.may_compact
-            && !log.has_markers
+            && !log.has_markers()
             && !self.is_large()
             && !topic.may_use_append_time;
         if self.acks == Some(0) && !(is_predictable && self.batches.len() == 1) {
@@ -389,6 +514,8 @@ impl Effect for Produce {
                 Attempt::Next => batch.sequence = next.unwrap_or(0),
                 Attempt::Retry => *batch = producer.last_batches.get(&batch.place)?.batch.clone(),
                 Attempt::Gap => batch.sequence = next? + 1,
+                // With one record, it might be taken for a retry.
+                Attempt::Overlap => batch.sequence = next.filter(|_| batch.records.len() > 1)? - 1,
                 Attempt::RaisedEpoch => {
                     batch.sequence = (!producer.is_transactional).then_some(0)?
                 }
@@ -401,21 +528,16 @@ impl Effect for Produce {
         Some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
-        self.begin(model);
-        let mut outcome = Ok(());
-        for (at, batch) in self.batches.iter().enumerate() {
-            match self.apply_to(batch, model, answer.batches.get(at).unwrap_or(answer)) {
-                Ok(()) => {}
-                Err(Departure::Violation(mut mismatch)) => {
-                    mismatch.batch = Some(at);
-                    return Err(Departure::Violation(mismatch));
-                }
-                unknown @ Err(Departure::Unknown(_)) => return unknown,
-                difference => outcome = difference,
-            }
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
+        let part = |at: usize| answer.batches.get(at).unwrap_or(answer);
+        if let Some(flaw) = self.flaw {
+            return flaw.check(part(0)).map_err(|one| one.in_part(0));
         }
-        outcome
+        self.begin(model);
+        let batches = self.batches.iter().enumerate();
+        worst(batches.map(|(at, batch)| {
+            self.apply_to(batch, model, part(at)).map_err(|one| one.in_part(at))
+        }))
     }
 }
 
@@ -443,11 +565,15 @@ impl fmt::Display for Produce {
         if let Some(acks) = self.acks {
             write!(f, ", with acks={acks}")?;
         }
+        if let Some(flaw) = self.flaw {
+            write!(f, ", but with {}", flaw.feature().words())?;
+        }
         let Some(producer) = &self.producer else { return Ok(()) };
         let how = match self.attempt {
             Attempt::Next => "",
             Attempt::Retry => ", as a retry",
             Attempt::Gap => ", leaving out a sequence number",
+            Attempt::Overlap => ", using a sequence number again",
             Attempt::RaisedEpoch => " in its next epoch",
             Attempt::Fenced => " in its fenced epoch",
         };

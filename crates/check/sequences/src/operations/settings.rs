@@ -1,26 +1,16 @@
 //! The settings of topics.
 
-use super::{Effect, Operation, accepted, named};
+use super::{Effect, Operation};
 use crate::answer::Answer;
 use crate::departure::{Departure, Expected, Judged};
+use crate::errors::{accepted, is_declined};
+use crate::feature::Feature;
 use crate::generator::Draw;
 use crate::model::Model;
-use perjury_report::catalogue::sequences::{MISSING_DATA, UNEXPECTED_DATA};
+use crate::problem::*;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
-
-/// How the features begin that are settings.
-const SETTING_PREFIX: &str = "the setting ";
-
-/// Replaces a feature that names a setting with "a setting". Other features stay unchanged.
-pub(crate) fn general(feature: String) -> String {
-    if feature.starts_with(SETTING_PREFIX) { "a setting".to_owned() } else { feature }
-}
-
-pub(super) fn feature(name: &str) -> String {
-    format!("{SETTING_PREFIX}{name}")
-}
 
 /// The name of a setting, and a value that the broker accepts for it.
 pub(super) fn draw_setting(model: &Model<'_>, draw: &mut Draw) -> Option<(String, String)> {
@@ -54,19 +44,22 @@ impl Effect for AlterSetting {
         Some("IncrementalAlterConfigs")
     }
 
-    fn features(&self) -> Vec<String> {
-        vec![feature(&self.name)]
+    fn features(&self) -> Vec<Feature> {
+        vec![Feature::Setting]
     }
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
+        let is_drawn = model.space.settings.contains_key(&self.name);
+        (is_drawn && self.value.iter().all(|value| model.space.accepts(&self.name, value)))
+            .then_some(())?;
         model.topics.get(&self.topic).map(drop)
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
         self.value.iter().for_each(|value| model.note_request(&self.topic, &self.name, value));
         // A value that is legal by itself may conflict with another setting.
-        let Some(topic) = model.topics.get_mut(&self.topic).filter(|_| answer.error.is_none())
-        else {
+        let is_accepted = accepted(answer, &["INVALID_CONFIG", "INVALID_REQUEST"])?;
+        let Some(topic) = model.topics.get_mut(&self.topic).filter(|_| is_accepted) else {
             return Ok(());
         };
         match &self.value {
@@ -117,10 +110,10 @@ impl DescribeSetting {
         if other.zip(self.requested(model)).is_some_and(|(value, all)| all.contains(value)) {
             let expected =
                 Expected::OneOf { field: "value", values: vec![default.cloned().into()] };
-            return Err(expected
-                .violated(&UNEXPECTED_DATA, "a topic has a setting that it should not have"));
+            // Brokers learn of the removal a moment after the controller.
+            return Err(expected.violated(&SETTING_UNEXPECTED).unless(true));
         }
-        Ok(())
+        accepted(answer, &[]).map(drop)
     }
 }
 
@@ -138,8 +131,8 @@ impl Effect for DescribeSetting {
         Some("DescribeConfigs")
     }
 
-    fn features(&self) -> Vec<String> {
-        named([(true, "DescribeConfigs")])
+    fn features(&self) -> Vec<Feature> {
+        vec![Feature::DescribeConfigs]
     }
 
     fn is_read(&self) -> bool {
@@ -150,7 +143,10 @@ impl Effect for DescribeSetting {
         model.topics.get(&self.topic).and(self.requested(model)).map(drop)
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
+        if !is_declined(answer) {
+            accepted(answer, &[])?;
+        }
         let topic = model.topics.get_mut(&self.topic);
         let Some(setting) = topic.and_then(|topic| topic.settings.get_mut(&self.name)) else {
             return self.check_default(model, answer);
@@ -162,9 +158,10 @@ impl Effect for DescribeSetting {
         if setting.was_described {
             let expected =
                 Expected::OneOf { field: "value", values: vec![setting.value.clone().into()] };
-            return Err(expected.violated(&MISSING_DATA, "a setting of a topic is lost"));
+            // A broker that starts may answer before it has read all settings.
+            return Err(expected.violated(&SETTING_LOST).unless(!model.restarts.is_empty()));
         }
-        accepted("DescribeConfigs", answer)?;
+        accepted(answer, &[])?;
         Err(Departure::Difference(
             "DescribeConfigs does not show a setting that was just accepted".into(),
         ))

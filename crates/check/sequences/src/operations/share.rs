@@ -1,15 +1,30 @@
 //! Share groups (KIP-932). A member lives for one step, so that no step waits for a lock to expire.
 
-use super::{Effect, Fetch, Operation, accepted, named};
+use super::fetch::check_record;
+use super::{Effect, Operation, named};
 use crate::answer::Answer;
 use crate::departure::{Departure, Expected, Judged};
+use crate::errors::{NO_MEMBER, accepted};
+use crate::feature::Feature;
 use crate::generator::Draw;
 use crate::model::{Log, Model, Place};
-use perjury_report::catalogue::sequences::{MISSING_DATA, UNEXPECTED_DATA};
+use crate::problem::*;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 
 const NEEDED: [&str; 3] = ["ShareGroupHeartbeat", "ShareAcknowledge", "IncrementalAlterConfigs"];
+
+/// The errors about sessions, locks and limits that a slow member may get.
+const OF_SESSIONS: [&str; 7] = [
+    "SHARE_SESSION_NOT_FOUND",
+    "INVALID_SHARE_SESSION_EPOCH",
+    "SHARE_SESSION_LIMIT_REACHED",
+    "INVALID_RECORD_STATE",
+    "FENCED_STATE_EPOCH",
+    "GROUP_MAX_SIZE_REACHED",
+    "INVALID_CONFIG",
+];
 
 /// What a member does with its records, with the numbers of Kafka's protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,22 +47,25 @@ pub struct ShareFetch {
 }
 
 impl ShareFetch {
-    fn check(&self, log: &Log, answer: &Answer) -> Judged {
+    fn check(&self, log: &Log, answer: &Answer, has_restarted: bool) -> Judged {
         // A broker hands out whole batches, and the first may begin before the start of the log.
         for got in answer.records.iter().filter(|got| got.offset >= log.start) {
-            Fetch::whole(self.place.clone(), false).check_record(log, got)?;
+            check_record(log, got, false)?;
             if !self.due.contains(&got.offset) {
                 let expected = Expected::Record { offset: got.offset, content: None };
-                return Err(
-                    expected.violated(&UNEXPECTED_DATA, "a settled record is delivered again")
-                );
+                return Err(expected.violated(&DELIVERED_AGAIN).unless(has_restarted));
             }
+        }
+        // A lock may have run out while the member was waiting for other records.
+        if BTreeSet::from_iter(answer.records.iter().map(|got| got.offset)).len()
+            < answer.records.len()
+        {
+            return Err(Expected::Order.violated(&RECORD_TWICE).unless(true));
         }
         let is_missing = |offset: &&i64| answer.records.iter().all(|got| got.offset != **offset);
         let Some(&offset) = self.due.iter().find(is_missing) else { return Ok(()) };
         let content = log.at(offset).map(|one| one.record.content.clone());
-        Err(Expected::Record { offset, content }
-            .violated(&MISSING_DATA, "a record is not delivered"))
+        Err(Expected::Record { offset, content }.violated(&NOT_DELIVERED).unless(true))
     }
 }
 
@@ -75,11 +93,11 @@ impl Effect for ShareFetch {
         Some("ShareFetch")
     }
 
-    fn features(&self) -> Vec<String> {
+    fn features(&self) -> Vec<Feature> {
         named([
-            (true, "a share group"),
-            (self.acknowledge == Acknowledgement::Release, "a release"),
-            (self.acknowledge == Acknowledgement::Reject, "a rejection"),
+            (true, Feature::ShareGroup),
+            (self.acknowledge == Acknowledgement::Release, Feature::Release),
+            (self.acknowledge == Acknowledgement::Reject, Feature::Rejection),
         ])
     }
 
@@ -93,13 +111,16 @@ impl Effect for ShareFetch {
         (topic.keeps_all() && log.end > 0 && !is_last_delivery).then_some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
         if let Some(error) = answer.error.as_ref().filter(|_| !answer.records.is_empty()) {
             return Err(Departure::Unknown(format!("an acknowledgement ended with {error}")));
         }
-        accepted("ShareFetch", answer)?;
+        if !accepted(answer, &[&OF_SESSIONS[..], &NO_MEMBER].concat())? {
+            return Ok(());
+        }
+        let has_restarted = !model.restarts.is_empty();
         let Some(log) = model.log_mut(&self.place) else { return Ok(()) };
-        self.check(log, answer)?;
+        self.check(log, answer, has_restarted)?;
         let share = log.shares.entry(self.group.clone()).or_default();
         share.has_released = self.acknowledge == Acknowledgement::Release;
         if !share.has_released {

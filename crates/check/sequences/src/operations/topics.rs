@@ -1,11 +1,13 @@
 //! The life of topics and partitions.
 
-use super::{ANY_VERSION, Effect, Operation, accepted, is_default, named};
+use super::{ANY_VERSION, Effect, Operation, is_default, named};
 use crate::answer::{Answer, Committed};
-use crate::departure::{Departure, Expected, Judged, demand_within};
+use crate::departure::{Departure, Expected, Judged, demand_within, worst};
+use crate::errors::{accepted, refused};
+use crate::feature::Feature;
 use crate::generator::Draw;
 use crate::model::Model;
-use perjury_report::catalogue::sequences::{MISSING_DATA, UNEXPECTED_DATA, WRONG_ANSWER};
+use crate::problem::*;
 use perjury_report::words::counted;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -14,7 +16,33 @@ use std::ops::RangeInclusive;
 
 /// Few names, so that they are used again.
 const NAMES: [&str; 3] = ["a", "a", "b"];
-const PARTITIONS_MAX: i64 = 4;
+pub(crate) const PARTITIONS_MAX: i64 = 4;
+const EXISTS: &str = "TOPIC_ALREADY_EXISTS";
+/// By these errors a broker refuses a topic that is beyond its limits.
+const OF_LIMITS: [&str; 2] = ["INVALID_REPLICATION_FACTOR", "INVALID_PARTITIONS"];
+
+/// Whether a request about a topic was carried out. It may be refused with one of the `legal` errors, or for a limit.
+fn administered(answer: &Answer, legal: &[&'static str]) -> Result<bool, Departure> {
+    match answer.error.as_ref().filter(|_| answer.has_error(&OF_LIMITS)) {
+        Some(error) => Err(Departure::Refused(error.clone())),
+        None => accepted(answer, legal),
+    }
+}
+
+/// Checks that a topic keeps its id, and has not that of a deleted topic with its name.
+fn check_id(model: &mut Model<'_>, name: &str, answer: &Answer) -> Judged {
+    let Some((got, topic)) = answer.topic_id.as_ref().zip(model.topics.get_mut(name)) else {
+        return Ok(());
+    };
+    let is_former = model.former_ids.get(name).is_some_and(|former| former.as_ref() == Some(got));
+    match !is_former && topic.id.get_or_insert_with(|| got.clone()) == got {
+        true => Ok(()),
+        false => {
+            Err(Expected::OneOf { field: "has_own_id", values: vec![true.into()] }
+                .violated(&TOPIC_ID))
+        }
+    }
+}
 
 /// Creates a topic, which may exist already.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -72,42 +100,54 @@ impl Effect for CreateTopic {
         Some(if self.automatically { "Metadata" } else { "CreateTopics" })
     }
 
-    fn features(&self) -> Vec<String> {
-        let mut all = named([
-            (self.validate_only, "validateOnly"),
-            (self.automatically, "automatic creation"),
-        ]);
-        all.extend(self.settings.keys().map(|name| super::settings::feature(name)));
-        all
+    fn features(&self) -> Vec<Feature> {
+        named([
+            (self.validate_only, Feature::ValidateOnly),
+            (self.automatically, Feature::AutomaticCreation),
+            (!self.settings.is_empty(), Feature::Setting),
+        ])
     }
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
+        self.settings.iter().all(|(name, value)| model.space.accepts(name, value)).then_some(())?;
         (!self.automatically || !model.topics.contains_key(&self.topic)).then_some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
         let exists = model.topics.contains_key(&self.topic);
         self.settings.iter().for_each(|(name, value)| model.note_request(&self.topic, name, value));
+        let mut legal = Vec::from_iter((!self.settings.is_empty()).then_some("INVALID_CONFIG"));
         match &answer.error {
-            Some(_) if exists || !self.settings.is_empty() => Ok(()),
+            _ if exists => {
+                legal.insert(0, EXISTS);
+                return refused(answer, &legal, &CREATED_TWICE);
+            }
             Some(error) if self.automatically => {
-                Err(Departure::Unknown(format!("a topic may still be created after {error}")))
+                return Err(Departure::Unknown(format!(
+                    "a topic may still be created after {error}"
+                )));
             }
-            Some(_) if answer.has_error(&["TOPIC_ALREADY_EXISTS"]) => {
-                Err(Expected::Success.violated(&UNEXPECTED_DATA, "a topic exists that should not"))
+            Some(_) if answer.has_error(&[EXISTS]) => {
+                return Err(Expected::Success
+                    .violated(&TOPIC_UNEXPECTED)
+                    .unless(model.deleted.contains(&self.topic)));
             }
-            Some(_) => accepted("CreateTopics", answer),
-            None if exists => {
-                Err(Departure::Difference("CreateTopics succeeds for a topic that exists".into()))
-            }
-            None if self.validate_only => Ok(()),
-            None => {
-                let partitions = answer.partitions.filter(|_| self.automatically);
-                let topic = model.create_topic(&self.topic, partitions.unwrap_or(self.partitions));
-                self.settings.iter().for_each(|(name, value)| topic.set(name, value));
-                Ok(())
-            }
+            _ if !administered(answer, &legal)? => return Ok(()),
+            _ => {}
         }
+        let partitions =
+            answer.partitions.filter(|_| self.automatically).unwrap_or(self.partitions);
+        let count = demand_within(
+            ("partitions", answer.partitions.or(Some(partitions))),
+            partitions..=partitions,
+            &PARTITION_COUNT,
+        );
+        if self.validate_only {
+            return count;
+        }
+        let topic = model.create_topic(&self.topic, partitions);
+        self.settings.iter().for_each(|(name, value)| topic.set(name, value));
+        worst([count, check_id(model, &self.topic, answer)])
     }
 }
 
@@ -142,8 +182,8 @@ impl Effect for DescribeTopic {
         Some("Metadata")
     }
 
-    fn features(&self) -> Vec<String> {
-        named([(true, "Metadata")])
+    fn features(&self) -> Vec<Feature> {
+        vec![Feature::Metadata]
     }
 
     fn is_read(&self) -> bool {
@@ -155,29 +195,28 @@ impl Effect for DescribeTopic {
         if model.topics.contains_key(&self.topic) { ANY_VERSION } else { 4..=i16::MAX }
     }
 
+    fn is_about_missing_topic(&self, model: &Model<'_>) -> bool {
+        !model.topics.contains_key(&self.topic)
+    }
+
     fn fit(&mut self, _: &Model<'_>) -> Option<()> {
         Some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
-        match (model.topics.get(&self.topic), &answer.error) {
-            (None, Some(_)) => Ok(()),
-            (None, None) => {
-                Err(Expected::Refusal.violated(&UNEXPECTED_DATA, "a topic exists that should not"))
-            }
-            (Some(_), Some(_)) => {
-                Err(Expected::Success.violated(&MISSING_DATA, "a topic is missing"))
-            }
-            (Some(topic), None) => {
-                let count = i64::try_from(topic.logs.len()).unwrap_or(i64::MAX);
-                demand_within(
-                    ("partitions", answer.partitions),
-                    count..=count,
-                    &WRONG_ANSWER,
-                    "the number of partitions is wrong",
-                )
-            }
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
+        let Some(topic) = model.topics.get(&self.topic) else {
+            let may_lag = answer.error.is_none() && model.deleted.contains(&self.topic);
+            return refused(answer, &["UNKNOWN_TOPIC_OR_PARTITION"], &TOPIC_UNEXPECTED)
+                .map_err(|one| one.unless(may_lag));
+        };
+        if answer.error.is_some() {
+            return Err(Expected::Success.violated(&TOPIC_MISSING));
         }
+        let count = i64::try_from(topic.logs.len()).unwrap_or(i64::MAX);
+        let may_lag = answer.partitions.is_some_and(|stated| (1..count).contains(&stated));
+        let judged =
+            demand_within(("partitions", answer.partitions), count..=count, &PARTITION_COUNT);
+        worst([judged.map_err(|one| one.unless(may_lag)), check_id(model, &self.topic, answer)])
     }
 }
 
@@ -192,6 +231,9 @@ impl fmt::Display for DescribeTopic {
 pub struct AddPartitions {
     pub topic: String,
     pub count: i64,
+    /// Whether it asks for no more partitions than the topic has, which must be refused.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub too_few: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub validate_only: bool,
 }
@@ -203,6 +245,7 @@ impl Operation for AddPartitions {
         Some(AddPartitions {
             topic: draw.pick(model.topics.keys())?.clone(),
             count: 0,
+            too_few: draw.one_in(6),
             validate_only: draw.one_in(6),
         })
     }
@@ -213,18 +256,25 @@ impl Effect for AddPartitions {
         Some("CreatePartitions")
     }
 
-    fn features(&self) -> Vec<String> {
-        named([(true, "CreatePartitions"), (self.validate_only, "validateOnly")])
+    fn features(&self) -> Vec<Feature> {
+        named([
+            (true, Feature::CreatePartitions),
+            (self.validate_only, Feature::ValidateOnly),
+            (self.too_few, Feature::TooFewPartitions),
+        ])
     }
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
-        self.count = i64::try_from(model.topics.get(&self.topic)?.logs.len()).ok()? + 1;
+        self.count = i64::try_from(model.topics.get(&self.topic)?.logs.len()).ok()?
+            + i64::from(!self.too_few);
         (self.count <= PARTITIONS_MAX).then_some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
-        accepted("CreatePartitions", answer)?;
-        if !self.validate_only {
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
+        if self.too_few {
+            return refused(answer, &["INVALID_PARTITIONS"], &CREATED_TWICE);
+        }
+        if administered(answer, &[])? && !self.validate_only {
             model.extend_topic(&self.topic, self.count);
         }
         Ok(())
@@ -257,17 +307,24 @@ impl Effect for DeleteTopic {
         Some("DeleteTopics")
     }
 
-    fn features(&self) -> Vec<String> {
-        named([(true, "DeleteTopics")])
+    fn features(&self) -> Vec<Feature> {
+        vec![Feature::DeleteTopics]
     }
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
         model.topics.get(&self.topic).map(drop)
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
-        accepted("DeleteTopics", answer)?;
-        model.topics.remove(&self.topic);
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
+        if let Some(error) =
+            answer.error.as_ref().filter(|error| *error == "TOPIC_DELETION_DISABLED")
+        {
+            return Err(Departure::Refused(error.clone()));
+        }
+        accepted(answer, &[])?;
+        let judged = check_id(model, &self.topic, answer);
+        let id = model.topics.remove(&self.topic).and_then(|topic| topic.id);
+        model.former_ids.insert(self.topic.clone(), id);
         model.deleted.insert(self.topic.clone());
         for producer in model.producers.values_mut() {
             producer.sequences.retain(|place, _| place.topic != self.topic);
@@ -279,7 +336,7 @@ impl Effect for DeleteTopic {
             position.possible.push(Committed::NONE);
             position.changes += 1;
         }
-        Ok(())
+        judged
     }
 }
 

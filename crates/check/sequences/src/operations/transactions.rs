@@ -3,9 +3,11 @@
 use super::{Effect, Operation, is_default, named};
 use crate::answer::Answer;
 use crate::departure::{Departure, Expected, Judged};
+use crate::errors::{FENCING, accepted, is_declined, refused};
+use crate::feature::Feature;
 use crate::generator::Draw;
 use crate::model::{Model, Producer, State};
-use perjury_report::catalogue::sequences::REFUSED_REQUEST;
+use crate::problem::*;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -34,16 +36,36 @@ fn end(model: &mut Model<'_>, name: &str, is_commit: bool) {
         }
     }
     let Some(producer) = model.producers.get_mut(name) else { return };
-    producer.is_in_transaction = false;
+    (producer.is_in_transaction, producer.has_met_kill) = (false, false);
     producer.last_batches.clear();
     for pending in std::mem::take(&mut producer.pending).into_iter().filter(|_| is_commit) {
         let position = model.position(&pending.group, &pending.place);
         if position.changes == pending.changes {
-            position.possible.clear();
+            position.meanwhile.append(&mut position.possible);
         }
         position.possible.push(pending.committed.clone());
         position.of_transactions.push(pending.committed);
         position.changes += 1;
+    }
+}
+
+pub(super) fn aborted_by_kill() -> Departure {
+    Departure::Unknown("a kill of the brokers aborted an open transaction".into())
+}
+
+/// Checks the id and the epoch that a producer gets. No other instance may have had them.
+fn check_identity(model: &Model<'_>, name: &str, answer: &Answer) -> Judged {
+    let Some([id, epoch]) = answer.producer else { return Ok(()) };
+    let is_taken = |(other, producer): &(&String, &Producer)| {
+        producer.identity.is_some_and(|[own_id, own_epoch]| {
+            own_id == id && (*other != name || own_epoch >= epoch)
+        })
+    };
+    let taken = model.producers.iter().find(is_taken).and_then(|(_, producer)| producer.identity);
+    match taken.is_some() || id < 0 || epoch < 0 {
+        true => Err(Expected::OneOf { field: "is_new", values: vec![true.into()] }
+            .violated(&PRODUCER_EPOCH)),
+        false => Ok(()),
     }
 }
 
@@ -80,11 +102,11 @@ impl Effect for InitProducer {
         Some("InitProducerId")
     }
 
-    fn features(&self) -> Vec<String> {
+    fn features(&self) -> Vec<Feature> {
         named([
-            (true, super::PRODUCER_ID),
-            (self.transactional, super::TRANSACTION),
-            (self.new_protocol, "the protocol of KIP-890"),
+            (true, Feature::ProducerId),
+            (self.transactional, Feature::Transaction),
+            (self.new_protocol, Feature::NewTransactions),
         ])
     }
 
@@ -96,19 +118,22 @@ impl Effect for InitProducer {
         Some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
-        if answer.error.is_some() {
-            return match model.producers.contains_key(&self.producer) && self.transactional {
-                true => Err(Expected::Success
-                    .violated(&REFUSED_REQUEST, "a transactional id cannot be taken over")),
-                false => super::accepted("InitProducerId", answer),
-            };
-        }
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
+        let is_takeover = model.producers.contains_key(&self.producer) && self.transactional;
+        match accepted(answer, &[]) {
+            Err(_) if is_takeover => return Err(Expected::Success.violated(&TAKEOVER_REFUSED)),
+            Err(_) if answer.has_error(&["INVALID_TRANSACTION_TIMEOUT"]) => {
+                return Err(Departure::Refused(answer.error.clone().unwrap_or_default()));
+            }
+            other => other?,
+        };
+        check_identity(model, &self.producer, answer)?;
         end(model, &self.producer, false);
         let earlier = model.producers.remove(&self.producer).filter(|_| self.transactional);
         let producer = Producer {
             is_transactional: self.transactional,
             has_new_protocol: self.new_protocol,
+            identity: answer.producer,
             fenced_sequences: earlier.map(|one| one.sequences),
             ..Producer::default()
         };
@@ -153,11 +178,11 @@ impl Effect for EndTransaction {
         Some("EndTxn")
     }
 
-    fn features(&self) -> Vec<String> {
+    fn features(&self) -> Vec<Feature> {
         named([
-            (self.commit, "a commit"),
-            (!self.commit, "an abort"),
-            (self.fenced, "a fenced producer"),
+            (self.commit, Feature::Commit),
+            (!self.commit, Feature::Abort),
+            (self.fenced, Feature::Fenced),
         ])
     }
 
@@ -167,35 +192,39 @@ impl Effect for EndTransaction {
 
     fn fit(&mut self, model: &Model<'_>) -> Option<()> {
         let producer = model.producers.get(&self.producer)?;
-        (producer.is_in_transaction && (!self.fenced || producer.fenced_sequences.is_some()))
+        (if self.fenced { producer.fenced_sequences.is_some() } else { producer.is_in_transaction })
             .then_some(())
     }
 
-    fn apply(&self, model: &mut Model<'_>, answer: &Answer) -> Judged {
+    fn apply(&self, model: &mut Model<'_>, answer: &Answer, _: i16) -> Judged {
         if self.fenced {
-            return Ok(());
+            return refused(answer, &FENCING, &FENCED_ENDS);
         }
-        if let Some(error) = &answer.error {
+        if let Some((error, producer)) =
+            answer.error.as_ref().zip(model.producers.get(&self.producer))
+        {
             let mut records =
                 model.topics.values().flat_map(|topic| &topic.logs).flat_map(|log| &log.records);
-            return Err(
-                match records
-                    .any(|one| matches!(&one.state, State::Open(own) if *own == self.producer))
-                {
-                    true => Expected::Success
-                        .violated(&REFUSED_REQUEST, "a transaction cannot be ended"),
-                    false => Departure::Unknown(format!(
-                        "a transaction without records ended with {error}"
-                    )),
-                },
-            );
+            let has_records =
+                records.any(|one| matches!(&one.state, State::Open(own) if *own == self.producer));
+            return Err(if producer.has_met_kill && answer.has_error(&FENCING) {
+                aborted_by_kill()
+            } else if has_records || !producer.pending.is_empty() {
+                Expected::Success.violated(&TRANSACTION_STUCK)
+            } else if answer.has_error(&FENCING) || is_declined(answer) {
+                Departure::Unknown(format!("a transaction without records ended with {error}"))
+            } else {
+                return accepted(answer, &FENCING).map(drop);
+            });
         }
+        check_identity(model, &self.producer, answer)?;
         end(model, &self.producer, self.commit);
         // The new protocol begins an epoch with each transaction.
         if let Some(producer) =
             model.producers.get_mut(&self.producer).filter(|one| one.has_new_protocol)
         {
             producer.sequences.clear();
+            producer.identity = answer.producer;
         }
         Ok(())
     }

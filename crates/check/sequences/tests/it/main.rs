@@ -45,23 +45,23 @@ fn init() -> Exchange {
     ]
 }
 
-/// What is wrong with the last answer. All others have to be right.
+/// The code of what is wrong with the last answer. All others have to be right.
 fn problem(exchanges: &[Exchange]) -> Option<&'static str> {
     let space = Space::default();
-    let (mut model, mut outcome) = (Model::new(&space), Ok(()));
+    let (mut model, mut found) = (Model::new(&space), None);
     for [step, answer] in exchanges {
-        assert!(outcome.is_ok(), "{outcome:?}");
-        outcome = from_value::<Step>(step.clone())
-            .unwrap()
-            .apply(&mut model, &from_value(answer.clone()).unwrap());
+        assert_eq!(found, None);
+        let step: Step = from_value(step.clone()).unwrap();
+        if let Err(Departure::Violation(mismatch)) =
+            step.apply(&mut model, &from_value(answer.clone()).unwrap())
+        {
+            found = Some(&*step.rule(&mismatch).problem.leak());
+        }
     }
-    match outcome {
-        Err(Departure::Violation(mismatch)) => Some(mismatch.problem),
-        _ => None,
-    }
+    found
 }
 
-const MISSING: Option<&str> = Some("an acknowledged record is missing");
+const MISSING: Option<&str> = Some("acknowledged-record-is-missing");
 
 #[test]
 fn a_record_may_go_only_as_the_settings_of_its_topic_allow() {
@@ -88,8 +88,8 @@ fn a_refused_write_changes_nothing() {
     let limited = create(&json!({"max.message.bytes": "1"}));
     assert_eq!(problem(&[limited.clone(), refused.clone(), read(false, &[], 0)]), None);
     let found = problem(&[limited, refused.clone(), read(false, &[0], 1)]);
-    assert_eq!(found, Some("a record is returned that should not be in the log"));
-    assert_eq!(problem(&[create(&json!({})), refused]), Some("a plain write is refused"));
+    assert_eq!(found, Some("record-is-returned-that-should-not-be-in-log"));
+    assert_eq!(problem(&[create(&json!({})), refused]), Some("plain-write-is-refused"));
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn a_new_instance_aborts_the_open_transaction_and_markers_may_take_offsets() {
     let after = |last: Exchange| problem(&[&start[..], &[last]].concat());
     assert_eq!(after(read(true, &[2], 4)), None);
     assert_eq!(after(read(false, &[0, 2], 3)), None);
-    assert_eq!(after(read(true, &[0, 2], 4)), Some("an aborted record is returned"));
+    assert_eq!(after(read(true, &[0, 2], 4)), Some("aborted-record-is-returned"));
     assert_eq!(after(read(true, &[], 4)), MISSING);
 }
 
@@ -215,17 +215,41 @@ fn only_a_failure_that_shows_again_is_a_violation_and_one_defect_is_one_finding(
 }
 
 #[test]
-fn a_failure_that_no_slowness_explains_leaves_the_verdict_unknown() {
+fn a_failure_that_no_lag_explains_is_a_violation_even_if_it_happened_once() {
     let same_offset_twice =
         vec![create(&json!({})), write(0, 0, &json!({})), write(0, 0, &json!({}))];
-    let not_followed = report(&[(Some(json!("explore")), same_offset_twice.clone())]);
-    assert!(not_followed.headline.contains("no time to try that again"), "{not_followed:?}");
     let found = report(&[(None, same_offset_twice)]);
-    assert!(found.headline.contains("points to a race"), "{}", found.headline);
-    assert_eq!(
-        (found.verdict, found.reasons),
-        (Verdict::Unknown, vec!["not-confirmed".to_owned()])
+    assert_eq!(found.verdict, Verdict::Invalid);
+    assert_eq!(found.findings[0].signature, "batch-gets-wrong-offset-in-produce-not-shrunk");
+}
+
+#[test]
+fn a_failure_that_lag_may_explain_leaves_the_verdict_unknown_until_it_is_tried_again() {
+    let short = vec![create(&json!({})), write(0, 0, &json!({})), read(false, &[], 0)];
+    assert_eq!(report(&[(Some(json!("explore")), short.clone())]).reasons, ["not-confirmed"]);
+    assert_eq!(report(&[(None, short)]).verdict, Verdict::Valid);
+}
+
+#[test]
+fn a_run_whose_steps_were_refused_has_tested_nothing() {
+    let [step, _] = create(&json!({}));
+    let row = |number: u32, kind: &str, value: &Value| json!({"process": number, "type": kind, "f": "request", "value": value});
+    let note = |what: &str| json!({"process": "cluster", "type": "info", "f": "sequences", "value": {"what": what}});
+    let refused = (0..900).flat_map(|number| {
+        [row(number, "invoke", &step), row(number, "fail", &json!({"error": "NOT_CONTROLLER"}))]
+    });
+    let found = report_of_rows(
+        System::default(),
+        [note("space")].into_iter().chain(refused).chain([note("done")]).collect(),
     );
+    assert_eq!(found.verdict, Verdict::Unknown);
+    assert!(
+        found.headline.contains("Most steps were refused")
+            && found.headline.contains(" 0 steps in 900 "),
+        "{}",
+        found.headline
+    );
+    assert!(!found.promises[Promise::CorrectAnswers].is_kept());
 }
 
 #[test]
@@ -257,15 +281,16 @@ fn a_share_group_gets_each_record_until_it_has_settled_it() {
         [json!([1]), json!([1]), json!([0, 1])]
     );
     let after = |last: Exchange| problem(&[create(&json!({})), write(0, 0, &json!({})), last]);
-    assert_eq!(after(acquire("accept", &[0], &[])), Some("a record is not delivered"));
-    assert_eq!(after(acquire("accept", &[], &[0])), Some("a settled record is delivered again"));
+    assert_eq!(after(acquire("accept", &[0], &[])), Some("record-is-not-delivered"));
+    assert_eq!(after(acquire("accept", &[], &[0])), Some("settled-record-is-delivered-again"));
 }
 
 #[test]
 fn a_known_bug_is_one_finding_and_is_published_only_for_the_releases_that_have_it() {
     let misplaced = |codec: &str| {
         let lookup = json!({"op": "list_offsets", "version": 7, "topic": "a", "partition": 0, "target": "largest-timestamp"});
-        let rule = json!({"api": "ListOffsets", "problem": "the largest timestamp comes with a wrong offset"});
+        let rule =
+            json!({"api": "ListOffsets", "problem": "largest-timestamp-comes-with-wrong-offset"});
         let steps = vec![
             create(&json!({})),
             write(0, 500, &json!({"codec": codec})),
@@ -308,10 +333,7 @@ fn only_a_kill_may_undo_a_deletion_and_it_loses_no_later_record() {
         ])
     };
     assert_eq!(after("kill", [lookup.clone(), json!({"offset": 0})]), None);
-    assert_eq!(
-        after("stop", [lookup, json!({"offset": 0})]),
-        Some("the start of the log is wrong")
-    );
+    assert_eq!(after("stop", [lookup, json!({"offset": 0})]), Some("start-of-log-is-wrong"));
     assert_eq!(after("kill", read(false, &[], 2)), MISSING);
 }
 
@@ -331,7 +353,7 @@ fn a_topic_has_no_setting_that_was_refused_or_went_with_a_deleted_topic() {
         let after = |value| problem(&[&start[..], &[describe(value)]].concat());
         assert_eq!(
             ["604800000", "1"].map(after),
-            [None, Some("a topic has a setting that it should not have")]
+            [None, Some("topic-has-setting-that-it-should-not-have")]
         );
     }
 }
@@ -343,7 +365,7 @@ fn only_a_lookup_that_decodes_records_may_be_refused_for_a_setting() {
         let settings = json!({"max.message.bytes": "4096"});
         problem(&[create(&settings), [step, json!({"error": "INVALID_RECORD"})]])
     };
-    assert_eq!([json!(0), json!("end")].map(refused), [None, Some("a log cannot be read")]);
+    assert_eq!([json!(0), json!("end")].map(refused), [None, Some("log-cannot-be-read")]);
 }
 
 #[test]

@@ -4,8 +4,8 @@ use super::causes::MISPLACED_TIMESTAMP;
 use super::published::{Published, Scope, System, UNFIXED};
 use std::collections::BTreeSet;
 
-const LARGEST: &str = "the largest timestamp comes with a wrong offset";
-const DELETION: &str = "DeleteRecords";
+const LARGEST: &str = "largest-timestamp-comes-with-wrong-offset";
+const DELETION: &str = "deleterecords";
 
 const UNFIXED_IN_BROKERS: Published = Published {
     cause: "",
@@ -20,9 +20,9 @@ const UNFIXED_IN_BROKERS: Published = Published {
 
 struct SequenceBug {
     bug: Published,
-    /// What may be wrong with the last answer.
+    /// The codes of what may be wrong with the last answer.
     problems: &'static [&'static str],
-    /// The sequence has one feature of each list.
+    /// The sequence has one of each list: the code of a feature, or the name of a setting.
     needs: &'static [&'static [&'static str]],
 }
 
@@ -33,9 +33,9 @@ const MARKER_REFUSED: Published = Published {
 };
 /// The settings by which a topic can refuse a transaction marker.
 const REFUSING: &[&str] = &[
-    "the setting max.message.bytes",
-    "the setting message.timestamp.before.max.ms",
-    "the setting message.timestamp.difference.max.ms",
+    "max.message.bytes",
+    "message.timestamp.before.max.ms",
+    "message.timestamp.difference.max.ms",
 ];
 
 const SETTINGS_RETURN: Published = Published {
@@ -63,37 +63,37 @@ const ALL: [SequenceBug; 8] = [
             remedy: "It passes when the segment with the deleted records is removed.",
             ..UNFIXED_IN_BROKERS
         },
-        problems: &["a lookup by time returns a wrong offset"],
+        problems: &["lookup-by-time-returns-wrong-offset"],
         needs: &[&[DELETION]],
     },
     SequenceBug {
         bug: MISPLACED_TIMESTAMP,
         problems: &[LARGEST],
-        needs: &[&["gzip", "snappy", "lz4", "zstd", "the setting compression.type", "a restart"]],
+        needs: &[&["gzip", "snappy", "lz4", "zstd", "compression.type", "restart"]],
     },
     SequenceBug {
         bug: MARKER_REFUSED,
         problems: &[
-            "a transactional id cannot be taken over",
-            "a transaction cannot be ended",
-            "the last stable offset is wrong",
+            "transactional-id-cannot-be-taken-over",
+            "transaction-cannot-be-ended",
+            "last-stable-offset-is-wrong",
         ],
-        needs: &[REFUSING, &["a transaction"]],
+        needs: &[REFUSING, &["transaction"]],
     },
     SequenceBug {
         bug: MARKER_REFUSED,
-        problems: &["an acknowledged record is missing"],
-        needs: &[REFUSING, &["a transaction"], &["read_committed"]],
+        problems: &["acknowledged-record-is-missing"],
+        needs: &[REFUSING, &["transaction"], &["read-committed"]],
     },
     SequenceBug {
         bug: SETTINGS_RETURN,
-        problems: &["a topic has a setting that it should not have"],
-        needs: &[&["DeleteTopics"]],
+        problems: &["topic-has-setting-that-it-should-not-have"],
+        needs: &[&["deletetopics"]],
     },
     SequenceBug {
         bug: SETTINGS_RETURN,
-        problems: &["the timestamp of a record has changed"],
-        needs: &[&["DeleteTopics"], &["a restart"], &["the setting message.timestamp.type"]],
+        problems: &["timestamp-of-record-has-changed"],
+        needs: &[&["deletetopics"], &["restart"], &["message.timestamp.type"]],
     },
     SequenceBug {
         bug: Published {
@@ -103,8 +103,8 @@ const ALL: [SequenceBug; 8] = [
             remedy: "Kafka 4.4.0 does not have it.",
             ..UNFIXED_IN_BROKERS
         },
-        problems: &["a correct producer is refused"],
-        needs: &[&["a fenced producer"], &["a transaction"]],
+        problems: &["correct-producer-is-refused"],
+        needs: &[&["fenced-producer"], &["transaction"]],
     },
 ];
 

@@ -8,6 +8,34 @@ pub const MODEL: &str = "protocol";
 pub const REQUESTS: &str = "requests";
 /// The field of an example that holds a Python script which reproduces it.
 pub const SCRIPT: &str = "script";
+/// The field of an example that holds its sequence in the form that `perjury run --sequences` keeps.
+pub const KEPT: &str = "kept";
+/// How the signature of a finding ends if it is not known which of its steps are needed.
+pub const NOT_SHRUNK: &str = "-not-shrunk";
+
+/// Whether a finding is the defect with the `known` signature, although only one of the two was shrunk. An unshrunk finding has
+/// `features`, of which those of the shrunk one are a part.
+#[must_use]
+pub fn is_other_form(signature: &str, features: &[String], known: &str) -> bool {
+    /// The features in the signature of a shrunk finding that begins so.
+    fn needs<'s>(shrunk: &'s str, unshrunk: &str) -> Option<&'s str> {
+        let rest = shrunk.strip_prefix(unshrunk.strip_suffix(NOT_SHRUNK)?)?;
+        if rest.is_empty() {
+            Some(rest)
+        } else {
+            rest.strip_prefix("-with").filter(|rest| rest.starts_with('-'))
+        }
+    }
+    fn is_among(needs: &str, features: &[String]) -> bool {
+        let rest_fits = |(at, code): (usize, &String)| {
+            let rest = needs.strip_prefix('-').and_then(|rest| rest.strip_prefix(code.as_str()));
+            rest.is_some_and(|rest| is_among(rest, &features[at + 1..]))
+        };
+        needs.is_empty() || features.iter().enumerate().any(rest_fits)
+    }
+    needs(signature, known).is_some()
+        || needs(known, signature).is_some_and(|needs| is_among(needs, features))
+}
 
 impl crate::report::Report {
     /// Whether it is about sequences of raw requests.
@@ -26,8 +54,7 @@ pub const MISSING_DATA: Entry = Entry {
     meaning: "After a few legal requests, a record, a committed offset, a topic or a setting is missing or cannot be read.",
     impact: "Applications lose data without any fault.",
     how: "Perjury sends short random sequences of raw requests, and compares each response with a model. It shrinks a sequence that \
-          fails, and \
-          reports it only if it fails again on fresh topics.",
+          fails. A failure that a slow broker can explain is reported only if it shows again on fresh topics, after a long wait.",
     causes: &[
         "a combination of requests that the broker's tests lack",
         "state that is kept only in memory",
@@ -63,7 +90,7 @@ pub const WRONG_ANSWER: Entry = Entry {
     name: "wrong-answer",
     counted: ("defect that gives a wrong answer", "defects that give a wrong answer"),
     title: "the broker gave a wrong answer about its logs",
-    meaning: "An offset or a count in a response is wrong, or a request that has to be refused gets no error.",
+    meaning: "An offset or a count in a response is wrong, or a request gets no error or a wrong one.",
     impact: "Consumers skip records, read them again, or wait for ever.",
     ..MISSING_DATA
 };

@@ -37,6 +37,9 @@ pub struct Finding {
     /// The evidence that is missing to prove a cause or the rest of the chain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
+    /// For a sequence of raw requests that was not shrunk, the codes of all that is unusual in its steps. Its defect needs some of these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub features: Vec<String>,
     /// What happened to one record, in chronological order.
     pub chain: Vec<Link>,
     /// The state of each node during the chain, in ascending order of nodes.
@@ -78,6 +81,7 @@ impl Finding {
             why,
             fault: None,
             missing: Vec::new(),
+            features: Vec::new(),
             chain: Vec::new(),
             nodes: Vec::new(),
             diagram: None,

@@ -5,7 +5,7 @@ use super::{Audit, Turn};
 use perjury_run::{Clients, ResolveContext, RunPlan, Settings, Span};
 use perjury_worker::plan::{Action, FaultType, Workload};
 
-/// It explores for one part in this many of the audit's time. Shrinking may take as long again, which comes to a fifth.
+/// It takes one part in this many of the audit's time.
 const ONE_IN: u64 = 10;
 /// Less time would not do for the sequences that a verdict needs.
 const LEAST_MS: u64 = 3_000;

@@ -37,19 +37,19 @@ struct Member {
 /// Joins the group that has the name of the topic, commits, and reads the commit.
 pub(super) async fn join_and_commit(
     session: &mut Session<'_>,
-    topic: &str,
-    cleans_up: bool,
+    plan: &super::ContactPlan,
 ) -> Result<(), Broken> {
     session.contact.apis.require(&APIS).map_err(Broken::Failed)?;
-    let group = GroupId(topic_name(topic).0);
+    let group = GroupId(topic_name(&plan.topic.topic.name).0);
+    let session_timeout_ms = plan.session_timeout_ms.unwrap_or(SESSION_TIMEOUT_MS);
     let attempt = async |session: &mut Session<'_>| {
         let mut coordinator = coordinator(session, &group).await?;
-        let member = join(session, &mut coordinator, &group).await?;
+        let member = join(session, &mut coordinator, &group, session_timeout_ms).await?;
         let committed = commit(session, &mut coordinator, &group, &member).await;
         // No workload depends on these two, and a member that stays is removed after its session.
         let leave =
             LeaveGroupRequest::default().with_group_id(group.clone()).with_member_id(member.id);
-        if session.ask(&mut coordinator, 0..=1, &leave).await.is_ok() && cleans_up {
+        if session.ask(&mut coordinator, 0..=1, &leave).await.is_ok() && plan.cleans_up {
             let delete = DeleteGroupsRequest::default().with_groups_names(vec![group.clone()]);
             let _ = session.ask(&mut coordinator, 0..=2, &delete).await;
         }
@@ -95,13 +95,14 @@ async fn join(
     session: &mut Session<'_>,
     coordinator: &mut Connection,
     group: &GroupId,
+    session_timeout_ms: i32,
 ) -> Result<Member, Broken> {
     let protocol = JoinGroupRequestProtocol::default()
         .with_name("range".into())
         .with_metadata(consumer_protocol(group, None));
     let request = JoinGroupRequest::default()
         .with_group_id(group.clone())
-        .with_session_timeout_ms(SESSION_TIMEOUT_MS)
+        .with_session_timeout_ms(session_timeout_ms)
         .with_rebalance_timeout_ms(REBALANCE_TIMEOUT_MS)
         .with_protocol_type("consumer".into())
         .with_protocols(vec![protocol]);
@@ -140,8 +141,7 @@ async fn commit(
         .with_member_id(member.id.clone())
         .with_topics(vec![offsets]);
     let answer = session.ask(coordinator, 2..=9, &request).await?;
-    let mut results = answer.body.topics.iter().flat_map(|one| &one.partitions);
-    answer.accept(results.next().map(|one| one.error_code))?;
+    answer.accept_partition()?;
     let wanted = OffsetFetchRequestTopic::default()
         .with_name(topic_name(group))
         .with_partition_indexes(vec![0]);

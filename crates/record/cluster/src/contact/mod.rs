@@ -47,6 +47,8 @@ pub struct ContactPlan {
     pub cleans_up: bool,
     /// How long the cluster took to form. A slow one gets as long for each step.
     pub formation: Duration,
+    /// The `session.timeout.ms` that the user has given to the clients.
+    pub session_timeout_ms: Option<i32>,
 }
 
 /// What a cluster offers.
@@ -83,7 +85,10 @@ impl Cluster {
     pub async fn first_contact(&self, plan: &ContactPlan) -> Result<Contact, ContactError> {
         let patience = PATIENCE.max(plan.formation);
         let mut session = Session::open(self, patience).await.map_err(Broken::into_error)?;
-        dial_advertised(&mut session).await.map_err(Broken::into_error)?;
+        session
+            .step(async |session| dial_advertised(session).await)
+            .await
+            .map_err(Broken::into_error)?;
         let needed = [ApiKey::CreateTopics, ApiKey::Produce, ApiKey::Fetch, ApiKey::ListOffsets];
         session.contact.apis.require(&needed)?;
         let outcome = try_topic(&mut session, plan).await;
@@ -107,13 +112,14 @@ async fn try_topic(session: &mut Session<'_>, plan: &ContactPlan) -> Result<(), 
         records::write_and_read(session, name).await?;
     }
     if plan.joins_group {
-        let joined = group::join_and_commit(session, name, plan.cleans_up).await;
+        let joined = group::join_and_commit(session, plan).await;
         session.contact.no_groups = session.definite(joined);
     }
     Ok(())
 }
 
-/// Clients go on with the addresses in the metadata, whatever address they began with.
+/// Clients go on with the addresses in the metadata, whatever address they began with. Kafka lists a broker that has crashed
+/// until its session ends, so that is waited for.
 async fn dial_advertised(session: &mut Session<'_>) -> Result<(), Broken> {
     let brokers = session.metadata(&[]).await?.brokers;
     let deadline = Instant::now() + session.patience;
@@ -123,14 +129,15 @@ async fn dial_advertised(session: &mut Session<'_>) -> Result<(), Broken> {
         dialled.map(drop).map_err(|error: ProbeError| {
             let actual = session.cluster.driver().direct_address(*id);
             let actual = actual.filter(|actual| *actual != advertised);
-            Broken::Failed(ContactError {
+            let broken = if actual.is_some() { Broken::Failed } else { Broken::NotYet };
+            broken(ContactError {
                 problem: format!("the Metadata response advertises broker {id} at {advertised}, but {error}"),
                 fix: match actual {
                     Some(actual) => format!(
                         "make it advertise {actual}, where it listens. If it has kept an old address in its store, give the layout a \
                          command `reset`"
                     ),
-                    None => "make it advertise an address that this machine reaches".to_owned(),
+                    None => "start that broker, or make it advertise an address that this machine reaches".to_owned(),
                 },
             })
         })

@@ -49,8 +49,7 @@ async fn write(
     let request = produce_request(record, producer, PRODUCE_TIMEOUT)
         .map_err(|error| Broken::of("Produce", &error))?;
     let answer = session.ask(&mut leader(session, topic).await?, 3..=12, &request).await?;
-    let mut results = answer.body.responses.iter().flat_map(|one| &one.partition_responses);
-    answer.accept(results.next().map(|one| one.error_code))
+    answer.accept_partition()
 }
 
 async fn write_idempotently(session: &mut Session<'_>, topic: &str) -> Result<(), Broken> {
@@ -72,9 +71,8 @@ async fn read(session: &mut Session<'_>, topic: &str) -> Result<(), Broken> {
     let request =
         ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![start]);
     let answer = session.ask(&mut connection, 1..=7, &request).await?;
-    let listed = answer.body.topics.iter().flat_map(|one| &one.partitions).next();
-    answer.accept(listed.map(|one| one.error_code))?;
-    let offset = listed.map_or(0, |one| one.offset.max(0));
+    answer.accept_partition()?;
+    let offset = answer.response.partitions.first().map_or(0, |one| one.offset.max(0));
     let wanted =
         FetchPartition::default().with_fetch_offset(offset).with_partition_max_bytes(FETCH_BYTES);
     let wanted = FetchTopic::default().with_topic(topic_name(topic)).with_partitions(vec![wanted]);
@@ -83,15 +81,10 @@ async fn read(session: &mut Session<'_>, topic: &str) -> Result<(), Broken> {
         .with_min_bytes(1)
         .with_max_bytes(FETCH_BYTES)
         .with_topics(vec![wanted]);
-    // Later versions name topics by id, and the proxy does not offer them to clients.
+    // Later versions need the id of the topic, which not every broker has.
     let answer = session.ask(&mut connection, 4..=12, &request).await?;
-    answer.accept(Some(answer.body.error_code))?;
-    let fetched = answer.body.responses.iter().flat_map(|one| &one.partitions).next();
-    answer.accept(Some(fetched.map_or(0, |one| one.error_code)))?;
-    if fetched
-        .and_then(|one| one.records.as_deref())
-        .is_some_and(|bytes| bytes.len() >= Header::BYTES)
-    {
+    answer.accept(Some(answer.response.first_error()))?;
+    if answer.response.partitions.iter().any(|one| one.records.len() >= Header::BYTES) {
         return Ok(());
     }
     Err(Broken::NotYet(ContactError {

@@ -3,12 +3,10 @@
 use super::versions::{Apis, newest_of_librdkafka};
 use super::{Contact, ContactError};
 use crate::cluster::Cluster;
-use crate::probe::{ClusterMetadata, Connection, ProbeError, error_name};
+use crate::probe::{Checked, ClusterMetadata, Connection, ProbeError, error_name};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey;
-use kafka_protocol::protocol::Request;
-use perjury_history::responses::Defect;
-use perjury_wire::{ResponseChecker, api_name};
+use perjury_wire::{Api, Response, TopicIds, api_name};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -71,12 +69,19 @@ impl Broken {
 }
 
 /// A response with the name and the version of its request.
-pub(super) struct Answer<Response> {
+pub(super) struct Answer<Body> {
     pub(super) request: String,
-    pub(super) body: Response,
+    pub(super) body: Body,
+    pub(super) response: Response,
 }
 
-impl<Response> Answer<Response> {
+impl<Body> Answer<Body> {
+    /// Accepts a response that has no error, and a result for its partition.
+    pub(super) fn accept_partition(&self) -> Result<(), Broken> {
+        self.accept(Some(self.response.error_code))?;
+        self.accept(self.response.partitions.first().map(|one| one.error_code))
+    }
+
     /// Accepts the error code of the result that was asked for. `None` stands for a response without that result.
     pub(super) fn accept(&self, code: Option<i16>) -> Result<(), Broken> {
         let error = |what: String| ContactError {
@@ -147,7 +152,11 @@ impl<'c> Session<'c> {
 
     pub(super) async fn connect(&self, address: &str) -> Result<Connection, Broken> {
         let connected = self.cluster.security().connect(address, self.deadline).await;
-        connected.map_err(|error| Broken::of("ApiVersions v0", &error))
+        connected.map_err(|error| match (Broken::of("ApiVersions v0", &error), error) {
+            // A broker that is starting or stopping closes its connections.
+            (broken, ProbeError::Closed { .. }) => Broken::NotYet(broken.into_error()),
+            (broken, _) => broken,
+        })
     }
 
     pub(super) async fn metadata(&self, topics: &[String]) -> Result<ClusterMetadata, Broken> {
@@ -157,7 +166,7 @@ impl<'c> Session<'c> {
     }
 
     /// Sends a request in the newest of these versions that both the broker and librdkafka have.
-    pub(super) async fn ask<Q: Request>(
+    pub(super) async fn ask<Q: Api>(
         &mut self,
         connection: &mut Connection,
         versions: RangeInclusive<i16>,
@@ -168,22 +177,15 @@ impl<'c> Session<'c> {
         let version = version.map_err(|error| Broken::of(&api_name(Q::KEY), &error))?;
         let name = format!("{} v{version}", api_name(Q::KEY));
         let failed = |error: ProbeError| Broken::of(&name, &error);
-        let exchange =
-            connection.exchange(request, version, self.deadline).await.map_err(failed)?;
-        for found in ResponseChecker::default().check(&exchange) {
-            if found.defect == Defect::Undecodable {
-                return Err(failed(ProbeError::malformed(
-                    connection.address(),
-                    format!("it {}", found.detail),
-                )));
-            }
-            self.note(format!("the {name} response {}", found.detail));
-        }
-        let body = connection.decode::<Q>(exchange.response, version).map_err(failed)?;
+        connection.send(request, version, self.deadline).await.map_err(failed)?;
+        let ids = TopicIds::default();
+        let checked = connection.checked_response((request, version), &ids, self.deadline).await;
+        let Checked { body, response, defects } = checked.map_err(failed)?;
+        defects.iter().for_each(|one| self.note(format!("the {name} response {}", one.detail)));
         if !self.contact.requests.contains(&name) {
             self.contact.requests.push(name.clone());
         }
-        Ok(Answer { request: name, body })
+        Ok(Answer { request: name, body, response })
     }
 
     fn note(&mut self, note: String) {

@@ -19,13 +19,14 @@ mod wire;
 pub use admin::{AclOperation, Origin, SettingsOf};
 pub(crate) use advice::explain;
 pub use offsets::{EndOffset, GroupCommit, MAX_TIMESTAMP, Quorum, StableOffsets};
+pub(crate) use perjury_wire::Stream;
 pub use produce::NewRecord;
 pub(crate) use produce::{Producer, produce_request};
+pub(crate) use security::open_stream;
 pub use security::{Login, Password, Security, Tls, TokenSource};
-pub(crate) use security::{Stream, open_stream};
 pub use types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError, error_name};
-pub use wire::Connection;
 pub(crate) use wire::{CREATE_TOPICS_MAX, topic_name};
+pub use wire::{Checked, Connection};
 
 use crate::witness::PortState;
 use async_trait::async_trait;

@@ -51,7 +51,7 @@ impl Security {
         let mut leader =
             self.connect(&format!("{}:{}", leader.host, leader.port), deadline).await?;
         if record.topic.starts_with("__") {
-            leader.client_id = ADMIN_CLIENT;
+            leader.client.client_id = ADMIN_CLIENT;
         }
         leader.produce(record, deadline).await
     }

@@ -5,11 +5,11 @@ use super::wire::Connection;
 use openssl::ssl::SslConnector;
 use openssl::x509::X509VerifyResult;
 use parking_lot::Mutex;
+use perjury_wire::Stream;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 use tokio_openssl::SslStream;
@@ -91,11 +91,6 @@ impl fmt::Debug for Login {
         f.debug_tuple(self.mechanism()).field(&self.user()).finish()
     }
 }
-
-/// A connection's bytes, encrypted or not.
-pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync + fmt::Debug {}
-
-impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync + fmt::Debug> Stream for T {}
 
 impl Security {
     /// Whether there is neither TLS nor a login.

@@ -1,24 +1,23 @@
-//! One connection to a broker: length-prefixed frames, one request at a time.
+//! One connection to a broker, with deadlines, the versions that it serves, and the requests about topics.
 
-use super::security::{Stream, reason};
+use super::security::reason;
 use super::types::{Broker, ClusterMetadata, NewTopic, PartitionMetadata, ProbeError};
 use crate::node::known;
-use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{
     ApiVersionsRequest, CreateTopicsRequest, DeleteTopicsRequest, MetadataRequest,
-    MetadataResponse, RequestHeader, ResponseHeader, TopicName,
+    MetadataResponse, TopicName,
 };
-use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
-use perjury_wire::{Exchange, api_name};
+use kafka_protocol::protocol::{Request, StrBytes};
+use perjury_history::responses::InvalidResponse;
+use perjury_wire::{
+    Api, Client, ClientError, Exchange, Response, ResponseChecker, Stream, TopicIds, api_name,
+};
 use std::collections::BTreeMap;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, timeout_at};
 
-/// A larger answer is taken for something that is not Kafka (such as an HTTP server's text).
-const MAX_FRAME_BYTES: usize = 16 * 1024 * 1024;
 /// The name under which this probe shows up in a broker's request log.
 const CLIENT_ID: &str = "perjury-probe";
 /// The highest version of CreateTopics without tagged fields: the most widely served one.
@@ -30,10 +29,19 @@ const NO_ERROR: i16 = 0;
 #[derive(Debug)]
 pub struct Connection {
     pub(super) address: String,
-    stream: Box<dyn Stream>,
-    correlation: i32,
-    pub(super) client_id: &'static str,
+    pub(super) client: Client,
     versions: BTreeMap<i16, (i16, i16)>,
+}
+
+/// A response that was checked against its request.
+#[derive(Debug)]
+pub struct Checked<Body> {
+    /// With all its fields.
+    pub body: Body,
+    /// In the form that all versions share.
+    pub response: Response,
+    /// What is wrong with it.
+    pub defects: Vec<InvalidResponse>,
 }
 
 impl Connection {
@@ -43,14 +51,8 @@ impl Connection {
         address: &str,
         deadline: Instant,
     ) -> Result<Self, ProbeError> {
-        let versions = BTreeMap::new();
-        let mut connection = Self {
-            address: address.to_owned(),
-            stream,
-            correlation: 0,
-            client_id: CLIENT_ID,
-            versions,
-        };
+        let (client, versions) = (Client::new(stream, CLIENT_ID), BTreeMap::new());
+        let mut connection = Self { address: address.to_owned(), client, versions };
         // Version 0 is understood by every broker and needs no negotiation (KIP-511).
         let answer = connection.request(&ApiVersionsRequest::default(), 0, deadline).await?;
         connection.check(answer.error_code, None)?;
@@ -60,11 +62,6 @@ impl Connection {
             .map(|api| (api.api_key, (api.min_version, api.max_version)))
             .collect();
         Ok(connection)
-    }
-
-    /// The broker's `host:port`.
-    pub(crate) fn address(&self) -> &str {
-        &self.address
     }
 
     /// The API versions that the broker serves: API key → (lowest, highest).
@@ -203,47 +200,11 @@ impl Connection {
         version: i16,
         deadline: Instant,
     ) -> Result<Q::Response, ProbeError> {
-        let exchange = self.exchange(request, version, deadline).await?;
-        self.decode::<Q>(exchange.response, version)
+        self.send(request, version, deadline).await?;
+        Ok(self.receive::<Q>(version, deadline).await?.0)
     }
 
-    /// Sends a request, and returns it with its response, which is not decoded yet.
-    ///
-    /// # Errors
-    /// [`ProbeError`].
-    pub async fn exchange<Q: Request>(
-        &mut self,
-        request: &Q,
-        version: i16,
-        deadline: Instant,
-    ) -> Result<Exchange, ProbeError> {
-        self.correlation = self.correlation.wrapping_add(1);
-        let frame = self.encode(request, version)?;
-        let exchange = async {
-            self.stream.write_all(&frame).await?;
-            let size = self.stream.read_u32().await? as usize;
-            if size > MAX_FRAME_BYTES {
-                return Ok(Err(size));
-            }
-            let mut answer = BytesMut::zeroed(size);
-            self.stream.read_exact(&mut answer).await?;
-            Ok(Ok(answer.freeze()))
-        };
-        let outcome = timeout_at(deadline, exchange)
-            .await
-            .map_err(|_| ProbeError::timeout(&self.address, "its answer"))?;
-        let response: Bytes = match outcome {
-            Ok(Ok(answer)) => answer,
-            Ok(Err(size)) => {
-                let detail = format!("a frame of {size} bytes; this is not a Kafka broker");
-                return Err(ProbeError::malformed(&self.address, detail));
-            }
-            Err(error) => return Err(self.broken(error)),
-        };
-        Ok(Exchange { broker: -1, time: 0, request: frame.slice(4..), response })
-    }
-
-    /// Sends a request that gets no response.
+    /// Sends a request.
     ///
     /// # Errors
     /// [`ProbeError`].
@@ -253,12 +214,47 @@ impl Connection {
         version: i16,
         deadline: Instant,
     ) -> Result<(), ProbeError> {
-        self.correlation = self.correlation.wrapping_add(1);
-        let frame = self.encode(request, version)?;
-        let written = timeout_at(deadline, self.stream.write_all(&frame)).await;
-        written
-            .map_err(|_| ProbeError::timeout(&self.address, "room for a request"))?
-            .map_err(|error| self.broken(error))
+        let sent = timeout_at(deadline, self.client.send(request, version)).await;
+        let sent = sent.map_err(|_| ProbeError::timeout(&self.address, "room for a request"))?;
+        sent.map_err(|error| self.failed(Q::KEY, version, error))
+    }
+
+    async fn receive<Q: Request>(
+        &mut self,
+        version: i16,
+        deadline: Instant,
+    ) -> Result<(Q::Response, usize), ProbeError> {
+        let received = timeout_at(deadline, self.client.receive::<Q>(version)).await;
+        let received = received.map_err(|_| ProbeError::timeout(&self.address, "its answer"))?;
+        received.map_err(|error| self.failed(Q::KEY, version, error))
+    }
+
+    /// Reads the response to the request that was sent last, and checks it against that.
+    ///
+    /// # Errors
+    /// [`ProbeError`].
+    pub async fn checked_response<Q: Api>(
+        &mut self,
+        (request, version): (&Q, i16),
+        ids: &TopicIds,
+        deadline: Instant,
+    ) -> Result<Checked<Q::Response>, ProbeError> {
+        let (body, trailing_bytes) = self.receive::<Q>(version, deadline).await?;
+        let response = Response { trailing_bytes, ..Q::response(&body, ids) };
+        let request = &request.request(version, ids);
+        let exchange = Exchange { broker: -1, time: 0, request, response: Ok(&response) };
+        Ok(Checked { body, defects: ResponseChecker::default().check(exchange), response })
+    }
+
+    fn failed(&self, api: i16, version: i16, error: ClientError) -> ProbeError {
+        match error {
+            ClientError::Io(source) => self.broken(source),
+            ClientError::TooLarge(_) => ProbeError::malformed(&self.address, error.to_string()),
+            _ => ProbeError::malformed(
+                &self.address,
+                format!("{} v{version}: {error}", api_name(api)),
+            ),
+        }
     }
 
     fn broken(&self, source: std::io::Error) -> ProbeError {
@@ -272,50 +268,6 @@ impl Connection {
             UnexpectedEof | ConnectionReset | BrokenPipe => ProbeError::Closed { address },
             _ => ProbeError::Io { address, source },
         }
-    }
-
-    fn encode<Q: Request>(&self, request: &Q, version: i16) -> Result<Bytes, ProbeError> {
-        let malformed = |detail: String| ProbeError::malformed(&self.address, detail);
-        let header = RequestHeader::default()
-            .with_request_api_key(Q::KEY)
-            .with_request_api_version(version)
-            .with_correlation_id(self.correlation)
-            .with_client_id(Some(StrBytes::from_static_str(self.client_id)));
-        let mut body = BytesMut::new();
-        header
-            .encode(&mut body, Q::header_version(version))
-            .and_then(|()| request.encode(&mut body, version))
-            .map_err(|error| malformed(error.to_string()))?;
-        let size = u32::try_from(body.len()).map_err(|error| malformed(error.to_string()))?;
-        let mut frame = BytesMut::with_capacity(body.len() + 4);
-        frame.put_u32(size);
-        frame.extend_from_slice(&body);
-        Ok(frame.freeze())
-    }
-
-    /// Decodes the response of the last exchange. Bytes after the end of the message are ignored, as by other clients.
-    ///
-    /// # Errors
-    /// When it does not decode, or answers another request.
-    pub fn decode<Q: Request>(
-        &self,
-        mut answer: Bytes,
-        version: i16,
-    ) -> Result<Q::Response, ProbeError> {
-        let malformed = |detail: String| {
-            ProbeError::malformed(
-                &self.address,
-                format!("{} v{version}: {detail}", api_name(Q::KEY)),
-            )
-        };
-        let header_version = <Q::Response as HeaderVersion>::header_version(version);
-        let header = ResponseHeader::decode(&mut answer, header_version)
-            .map_err(|error| malformed(error.to_string()))?;
-        if header.correlation_id != self.correlation {
-            let (got, sent) = (header.correlation_id, self.correlation);
-            return Err(malformed(format!("correlation id {got} for request {sent}")));
-        }
-        Q::Response::decode(&mut answer, version).map_err(|error| malformed(error.to_string()))
     }
 }
 

@@ -5,6 +5,7 @@ use super::frame::Frame;
 use super::wire::{Listener, Message, Route, Wire};
 use kafka_protocol::messages::ApiKey;
 use parking_lot::Mutex;
+use perjury_wire::{Request, Response};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -48,9 +49,10 @@ pub fn calls(packets: &[Packet]) -> Vec<Call> {
         match (packet.way, frame.request_head()) {
             (Way::Request, Some(head)) => {
                 wire.follow_again(head.number.unwrap_or_default(), Arc::<Heard>::downgrade(&heard));
-                let Some(exchange) =
-                    wire.request(Route { broker: packet.broker, connection: 0 }, head, &frame)
-                else {
+                packet.topics.iter().for_each(|(id, name)| wire.topic_ids.insert(*id, name));
+                let request = Request::read(frame.message(), &wire.topic_ids).map(Arc::new);
+                let route = Route { broker: packet.broker, connection: 0 };
+                let Some(exchange) = wire.request(route, head, (&frame, request.as_ref())) else {
                     continue;
                 };
                 open.insert(id(Some(head.correlation)), (all.len(), exchange));
@@ -72,7 +74,14 @@ pub fn calls(packets: &[Packet]) -> Vec<Call> {
             }
             (way, _) => {
                 if let Some((call, exchange)) = open.remove(&id(frame.correlation())) {
-                    exchange.answered(&frame, way);
+                    let read = |request: &Arc<Request>| {
+                        Response::read(request, frame.message(), &wire.topic_ids)?.ok()
+                    };
+                    exchange.answered(
+                        &frame,
+                        exchange.request.as_ref().and_then(read).as_ref(),
+                        way,
+                    );
                     all[call].response = Some(at);
                     all[call].messages.append(&mut heard.0.lock());
                 }

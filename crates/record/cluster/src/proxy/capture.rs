@@ -2,17 +2,20 @@
 //!
 //! The frames are the real ones. The TCP and IP headers around them are made up, so that they say who took part and name no real host:
 //! broker N is 10.0.0.N:9092, and client N is 10.64.0.N. A request that the proxy delays is there twice: as the client sent it, and
-//! from 10.128.0.N as the broker got it. The first packet is empty, and has the time 0 of the history.
+//! from 10.128.0.N as the broker got it. The first packet is empty, and has the time 0 of the history. The first request
+//! that names a topic by its id has a comment with the name.
 
 use bytes::Bytes;
 use etherparse::{Ipv4Header, PacketBuilder, TcpHeader};
 use kafka_protocol::messages::ApiKey;
+use kafka_protocol::protocol::StrBytes;
 use pcap_file::DataLink;
 use pcap_file::pcapng::blocks::enhanced_packet::{EnhancedPacketBlock, EnhancedPacketOption};
 use pcap_file::pcapng::blocks::interface_description::InterfaceDescriptionBlock;
 use pcap_file::pcapng::blocks::opt_common::CommonOption;
 use pcap_file::pcapng::{Block, PcapNgReader, PcapNgWriter};
-use std::collections::HashMap;
+use perjury_wire::Uuid;
+use std::collections::{HashMap, HashSet};
 use std::io::{self, Read, Write};
 use std::time::Duration;
 
@@ -24,6 +27,9 @@ const NUMBER: u32 = 0x003f_ffff;
 const KAFKA_PORT: u16 = 9092;
 /// An IP packet holds less than 64 KiB.
 const SEGMENT_BYTES: usize = 60_000;
+
+/// How the comment on a topic id begins. The id and the name follow.
+const TOPIC_COMMENT: &str = "Topic ";
 
 /// Whether frames of this API are captured. Logins are not, nor is Metadata, which may name other people's topics.
 pub(super) fn is_captured(api: i16) -> bool {
@@ -72,6 +78,8 @@ pub struct Packet {
     pub way: Way,
     /// With its length.
     pub frame: Bytes,
+    /// The names of the topics that a request names by their ids. A file has each only once.
+    pub topics: Vec<(Uuid, StrBytes)>,
 }
 
 impl Packet {
@@ -93,6 +101,8 @@ pub struct Capture<W: Write> {
     origin: Duration,
     /// By the two addresses and the client's port, how many bytes have gone up and down.
     streams: HashMap<(u32, u32, u16), [u32; 2]>,
+    /// The topic ids whose names it has.
+    named: HashSet<Uuid>,
     bytes: usize,
 }
 
@@ -111,7 +121,8 @@ impl<W: Write> Capture<W> {
         let mut file = PcapNgWriter::new(to).map_err(io::Error::other)?;
         file.write_pcapng_block(InterfaceDescriptionBlock::new(DataLink::RAW, 0))
             .map_err(io::Error::other)?;
-        let mut capture = Capture { file, origin, streams: HashMap::new(), bytes: 0 };
+        let mut capture =
+            Capture { file, origin, streams: HashMap::new(), named: HashSet::new(), bytes: 0 };
         let first = Packet {
             time: Duration::ZERO,
             client: 0,
@@ -119,6 +130,7 @@ impl<W: Write> Capture<W> {
             port: 0,
             way: Way::Request,
             frame: Bytes::new(),
+            topics: Vec::new(),
         };
         capture.segment(&first, &[], Some("Time 0 of the history"))?;
         Ok(capture)
@@ -162,15 +174,18 @@ impl<W: Write> Capture<W> {
             sent[side].wrapping_add(u32::try_from(payload.len()).map_err(io::Error::other)?);
         let mut data = Vec::with_capacity(headers.size(payload.len()));
         headers.write(&mut data, payload).map_err(io::Error::other)?;
+        let new = packet.topics.iter().filter(|(id, _)| self.named.insert(*id));
+        let comments = new
+            .map(|(id, name)| format!("{TOPIC_COMMENT}{id} {name}"))
+            .chain(comment.map(str::to_owned));
         let block = EnhancedPacketBlock {
             interface_id: 0,
             timestamp: self.origin + packet.time,
             original_len: u32::try_from(data.len()).map_err(io::Error::other)?,
             data: data.into(),
-            options: Vec::from_iter(
-                comment
-                    .map(|text| EnhancedPacketOption::Common(CommonOption::Comment(text.into()))),
-            ),
+            options: comments
+                .map(|text| EnhancedPacketOption::Common(CommonOption::Comment(text.into())))
+                .collect(),
         };
         self.bytes += self.file.write_pcapng_block(block).map_err(io::Error::other)?;
         Ok(())
@@ -184,12 +199,14 @@ impl<W: Write> Capture<W> {
 pub fn read(file: impl Read) -> io::Result<(Duration, Vec<Packet>)> {
     let mut reader = PcapNgReader::new(file).map_err(io::Error::other)?;
     let (mut origin, mut all, mut frame) = (None, Vec::new(), Vec::new());
+    let mut topics = Vec::new();
     while let Some(Ok((block, _))) = reader.next_block() {
         let Block::EnhancedPacket(block) = block else { continue };
         let time = block.timestamp.saturating_sub(*origin.get_or_insert(block.timestamp));
         let (ip, rest) = Ipv4Header::from_slice(&block.data).map_err(io::Error::other)?;
         let (tcp, payload) = TcpHeader::from_slice(rest).map_err(io::Error::other)?;
         frame.extend_from_slice(payload);
+        topics.extend(block.options.iter().filter_map(named_topic));
         if frame
             .split_first_chunk()
             .is_none_or(|(length, rest)| rest.len() < u32::from_be_bytes(*length) as usize)
@@ -210,9 +227,16 @@ pub fn read(file: impl Read) -> io::Result<(Duration, Vec<Packet>)> {
             port,
             way,
             frame: std::mem::take(&mut frame).into(),
+            topics: std::mem::take(&mut topics),
         });
     }
     Ok((origin.unwrap_or_default(), all))
+}
+
+fn named_topic(option: &EnhancedPacketOption<'_>) -> Option<(Uuid, StrBytes)> {
+    let EnhancedPacketOption::Common(CommonOption::Comment(text)) = option else { return None };
+    let (id, name) = text.strip_prefix(TOPIC_COMMENT)?.split_once(' ')?;
+    Some((id.parse().ok()?, StrBytes::from_string(name.to_owned())))
 }
 
 #[cfg(test)]
@@ -235,6 +259,9 @@ mod tests {
             port: 40_000,
             way,
             frame: Frame::around(&vec![7; size]).0,
+            topics: Vec::from_iter(
+                (way == Way::Request).then(|| (Uuid::from_u128(7), "orders".into())),
+            ),
         });
         let (mut file, origin) = (Vec::new(), Duration::from_secs(1_800_000_000));
         let mut capture = Capture::new(&mut file, origin).unwrap();

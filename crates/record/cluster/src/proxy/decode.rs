@@ -1,25 +1,18 @@
-//! Reads requests and their answers for a tap.
+//! What a tap is told of requests and their answers.
 
-use super::frame::{Frame, RequestHead};
-use bytes::Buf;
-use kafka_protocol::messages::{
-    ApiKey, ApiVersionsRequest, ConsumerGroupHeartbeatRequest, EndTxnRequest, EndTxnResponse,
-    FetchRequest, InitProducerIdRequest, JoinGroupRequest, ListOffsetsRequest, OffsetCommitRequest,
-    OffsetCommitResponse, ProduceRequest, ProduceResponse, RequestHeader, ResponseHeader,
-    ShareAcknowledgeRequest, ShareAcknowledgeResponse, SyncGroupRequest, TxnOffsetCommitRequest,
-    TxnOffsetCommitResponse,
-};
-use kafka_protocol::protocol::{Decodable, HeaderVersion, Message, StrBytes};
+use kafka_protocol::messages::*;
+use kafka_protocol::protocol::Message;
 use perjury_history::wire::{Member, Request};
+use perjury_wire::records::headers;
+use perjury_wire::{Partition, RequestBody, Response};
+use std::collections::BTreeMap;
 
-/// The newest versions that clients of a tap or a listener are offered. Later ones cannot be read here, or name topics by id (KIP-516).
-pub(super) const READABLE: [(ApiKey, i16); 11] = [
-    (ApiKey::OffsetFetch, 9),
+/// The newest versions that clients of a tap or a listener are offered. Later ones cannot be read here.
+pub(super) const READABLE: [(ApiKey, i16); 9] = [
+    (ApiKey::OffsetFetch, OffsetFetchRequest::VERSIONS.max),
     (ApiKey::ListOffsets, ListOffsetsRequest::VERSIONS.max),
-    (ApiKey::Produce, 12),
-    (ApiKey::Fetch, 12),
-    (ApiKey::OffsetCommit, 9),
-    (ApiKey::TxnOffsetCommit, 5),
+    (ApiKey::OffsetCommit, OffsetCommitRequest::VERSIONS.max),
+    (ApiKey::TxnOffsetCommit, TxnOffsetCommitRequest::VERSIONS.max),
     (ApiKey::EndTxn, EndTxnRequest::VERSIONS.max),
     (ApiKey::InitProducerId, InitProducerIdRequest::VERSIONS.max),
     (ApiKey::JoinGroup, JoinGroupRequest::VERSIONS.max),
@@ -27,173 +20,89 @@ pub(super) const READABLE: [(ApiKey, i16); 11] = [
     (ApiKey::ConsumerGroupHeartbeat, ConsumerGroupHeartbeatRequest::VERSIONS.max),
 ];
 
-/// The header and the body of a request.
-pub(super) fn body<R: Decodable + HeaderVersion>(
-    head: RequestHead,
-    frame: &Frame,
-) -> Result<(RequestHeader, R), String> {
-    let mut rest = frame.message();
-    let header = RequestHeader::decode(&mut rest, R::header_version(head.version));
-    let both = header.and_then(|header| Ok((header, R::decode(&mut rest, head.version)?)));
-    both.map_err(|error| error.to_string())
-}
-
-/// The body of a response.
-pub(super) fn read<R: Decodable + HeaderVersion>(version: i16, answer: &Frame) -> Option<R> {
-    let mut rest = answer.message();
-    ResponseHeader::decode(&mut rest, R::header_version(version)).ok()?;
-    R::decode(&mut rest, version).ok()
-}
-
-/// What a request says; nothing if a tap has no use for it.
-pub(super) fn request(head: RequestHead, frame: &Frame, oldest: i16) -> Option<Request> {
-    let api = ApiKey::try_from(head.api).ok()?;
-    let read = match api {
-        _ if head.version < oldest => Err(format!("the broker serves it from version {oldest} on")),
-        _ if READABLE.iter().any(|(key, most)| *key == api && head.version > *most) => {
-            Err("it is newer than what was offered".to_owned())
-        }
-        ApiKey::ApiVersions => Ok(body(head, frame).ok().map(greeting)),
-        ApiKey::ListOffsets => Ok(body(head, frame).ok().map(|(_, body)| list_offsets(&body))),
-        ApiKey::Produce => body(head, frame).map(|(_, body)| Some(produce(&body))),
-        ApiKey::Fetch | ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit => offsets(api, head, frame),
-        ApiKey::EndTxn => body::<EndTxnRequest>(head, frame)
-            .map(|(_, body)| Some(Request::EndTxn { commit: body.committed })),
-        ApiKey::InitProducerId => body::<InitProducerIdRequest>(head, frame).map(|(_, body)| {
-            let transactional_id = body.transactional_id?.to_string();
-            let timeout_ms = body.transaction_timeout_ms;
-            Some(Request::InitProducerId { transactional_id, timeout_ms })
-        }),
-        // Its acknowledgements are what a share group has in place of offsets.
-        ApiKey::ShareAcknowledge => {
-            body::<ShareAcknowledgeRequest>(head, frame).map(|(_, body)| {
-                let group = body.group_id.filter(|_| !body.topics.is_empty())?.to_string();
-                Some(Request::Commit { group, offsets: [].into(), transactional: false })
-            })
-        }
-        _ => membership(api, head, frame),
+/// A request as the history of an application has it; nothing if a tap has no use for it. The broker serves its API from the version
+/// `oldest` on.
+pub(super) fn request(read: &perjury_wire::Request, oldest: i16) -> Option<Request> {
+    let perjury_wire::Request { api, version, body } = read;
+    let unreadable = |problem: &str| Request::Unreadable {
+        why: format!("{api:?} version {version}: {problem}"),
     };
-    let why = |problem| format!("{api:?} version {}: {problem}", head.version);
-    read.unwrap_or_else(|problem| Some(Request::Unreadable { why: why(problem) }))
-}
-
-fn greeting((header, body): (RequestHeader, ApiVersionsRequest)) -> Request {
-    let client = if body.client_software_name.is_empty() {
-        header.client_id.unwrap_or_default().to_string()
-    } else {
-        format!("{} {}", body.client_software_name, body.client_software_version)
-    };
-    Request::ApiVersions { client }
-}
-
-fn list_offsets(body: &ListOffsetsRequest) -> Request {
-    let partitions = body.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|one| format!("{}-{}", topic.name.0, one.partition_index))
-    });
-    Request::ListOffsets { partitions: partitions.collect() }
-}
-
-fn offsets(api: ApiKey, head: RequestHead, frame: &Frame) -> Result<Option<Request>, String> {
-    macro_rules! listed {
-        ($body:ident, $name:ident, $index:ident, $offset:ident) => {
-            ($body.topics.iter())
-                .flat_map(|topic| topic.partitions.iter().map(move |one| (&topic.$name.0, one)))
-                .map(|(topic, one)| (format!("{topic}-{}", one.$index), one.$offset))
-                .collect()
-        };
-    }
-    macro_rules! commit {
-        ($request:ty, $transactional:expr) => {{
-            let (_, body) = body::<$request>(head, frame)?;
-            let offsets = listed!(body, name, partition_index, committed_offset);
-            let group = body.group_id.to_string();
-            Request::Commit { group, offsets, transactional: $transactional }
-        }};
-    }
-    Ok(Some(match api {
-        ApiKey::OffsetCommit => commit!(OffsetCommitRequest, false),
-        ApiKey::TxnOffsetCommit => commit!(TxnOffsetCommitRequest, true),
-        _ => {
-            let (_, body) = body::<FetchRequest>(head, frame)?;
-            Request::Fetch { offsets: listed!(body, topic, partition, fetch_offset) }
-        }
-    }))
-}
-
-fn membership(api: ApiKey, head: RequestHead, frame: &Frame) -> Result<Option<Request>, String> {
-    let member = |group: &StrBytes, id: &StrBytes, instance: &Option<StrBytes>| Member {
+    let by_key =
+        |all: &[(Partition, i64)]| all.iter().map(|(key, at)| (key.to_string(), *at)).collect();
+    let member = |perjury_wire::Member { group, id, instance }: &perjury_wire::Member| Member {
         group: group.to_string(),
         id: id.to_string(),
         instance: instance.as_ref().map(ToString::to_string),
-        classic: api != ApiKey::ConsumerGroupHeartbeat,
+        classic: *api != ApiKey::ConsumerGroupHeartbeat,
     };
-    Ok(match api {
-        ApiKey::JoinGroup => {
-            let (_, body) = body::<JoinGroupRequest>(head, frame)?;
-            let member = member(&body.group_id, &body.member_id, &body.group_instance_id);
-            Some(Request::Join { member, session_ms: Some(body.session_timeout_ms) })
+    Some(match body {
+        _ if *version < oldest => {
+            unreadable(&format!("the broker serves it from version {oldest} on"))
         }
-        ApiKey::SyncGroup => {
-            let (_, body) = body::<SyncGroupRequest>(head, frame)?;
-            let member = member(&body.group_id, &body.member_id, &body.group_instance_id);
-            Some(Request::Sync { member })
-        }
-        ApiKey::ConsumerGroupHeartbeat => {
-            let (_, body) = body::<ConsumerGroupHeartbeatRequest>(head, frame)?;
-            let member = member(&body.group_id, &body.member_id, &body.instance_id);
-            let owns = body.topic_partitions.is_some_and(|owned| !owned.is_empty());
-            match body.member_epoch {
-                0 => Some(Request::Join { member, session_ms: None }),
-                1.. if owns => Some(Request::Sync { member }),
-                _ => None,
+        // A client that is newer than the broker greets again.
+        RequestBody::Unreadable(_) if *api == ApiKey::ApiVersions => return None,
+        RequestBody::Unreadable(problem) => unreadable(problem),
+        RequestBody::ApiVersions { client } => Request::ApiVersions { client: client.clone() },
+        RequestBody::ListOffsets { .. } => Request::ListOffsets {
+            partitions: read.partitions().iter().map(ToString::to_string).collect(),
+        },
+        RequestBody::Produce { acks, records } => produce(*acks, records),
+        RequestBody::Fetch { offsets, .. } => Request::Fetch { offsets: by_key(offsets) },
+        RequestBody::Commit { group, offsets } => Request::Commit {
+            group: group.to_string(),
+            offsets: by_key(offsets),
+            transactional: *api == ApiKey::TxnOffsetCommit,
+        },
+        // Its acknowledgements are what a share group has in place of offsets.
+        RequestBody::ShareAcknowledge { group } => Request::Commit {
+            group: group.as_ref()?.to_string(),
+            offsets: [].into(),
+            transactional: false,
+        },
+        RequestBody::EndTxn { committed, .. } => Request::EndTxn { commit: *committed },
+        RequestBody::InitProducerId { transactional_id, transaction_timeout_ms } => {
+            Request::InitProducerId {
+                transactional_id: transactional_id.as_ref()?.to_string(),
+                timeout_ms: *transaction_timeout_ms,
             }
         }
-        _ => None,
+        RequestBody::JoinGroup { member: own, session_timeout_ms } => {
+            Request::Join { member: member(own), session_ms: Some(*session_timeout_ms) }
+        }
+        RequestBody::ConsumerGroupHeartbeat { member: own, member_epoch: 0, .. } => {
+            Request::Join { member: member(own), session_ms: None }
+        }
+        RequestBody::SyncGroup { member: own }
+        | RequestBody::ConsumerGroupHeartbeat {
+            member: own,
+            member_epoch: 1..,
+            owns_partitions: true,
+        } => Request::Sync { member: member(own) },
+        _ => return None,
     })
 }
 
-/// Only the headers of record batches are read, which are never compressed.
-fn produce(body: &ProduceRequest) -> Request {
-    const HEADER: usize = 61;
-    const TRANSACTIONAL: i16 = 1 << 4;
-    let (mut idempotent, mut transactional) = (true, true);
-    let mut count = |mut batches: &[u8]| {
-        let mut records = 0;
-        while let Some(header) = batches.get(..HEADER) {
-            let at = |offset: usize| &header[offset..];
-            transactional &= at(21).get_i16() & TRANSACTIONAL != 0;
-            idempotent &= at(43).get_i64() >= 0;
-            records += u64::from(at(57).get_u32());
-            batches = batches.get(12 + at(8).get_u32() as usize..).unwrap_or_default();
+fn produce(acks: i16, sent: &[(Partition, bytes::Bytes)]) -> Request {
+    let (mut records, mut idempotent, mut transactional) = (BTreeMap::new(), true, true);
+    for (partition, batches) in sent {
+        let count: &mut u64 = records.entry(partition.topic.to_string()).or_default();
+        for header in headers(batches) {
+            *count += u64::from(header.count.unsigned_abs());
+            idempotent &= header.producer_id >= 0;
+            transactional &= header.is_transactional;
         }
-        records
-    };
-    let records = body.topic_data.iter().map(|topic| {
-        let batches = topic.partition_data.iter().filter_map(|one| one.records.as_deref());
-        (topic.name.to_string(), batches.map(&mut count).sum())
-    });
-    let records = records.collect();
-    Request::Produce { records, acks: body.acks, idempotent, transactional }
+    }
+    Request::Produce { records, acks, idempotent, transactional }
 }
 
-/// The first error code in the answer to a Produce, a commit or an EndTxn; otherwise 0.
-pub(super) fn error(head: RequestHead, answer: &Frame) -> i16 {
+/// The first error code in the answer to a Produce, a commit or an EndTxn; otherwise 0. There is no answer if it does not decode.
+pub(super) fn error(api: i16, answer: Option<&Response>) -> i16 {
+    use ApiKey::{EndTxn, OffsetCommit, Produce, ShareAcknowledge, TxnOffsetCommit};
     const UNKNOWN_SERVER_ERROR: i16 = -1;
-    macro_rules! first {
-        ($response:ty, $topics:ident, $partitions:ident) => {
-            read::<$response>(head.version, answer).map(|body| {
-                let all = body.$topics.iter().flat_map(|topic| &topic.$partitions);
-                all.map(|one| one.error_code).find(|code| *code != 0).unwrap_or(0)
-            })
-        };
+    match ApiKey::try_from(api) {
+        Ok(Produce | OffsetCommit | TxnOffsetCommit | ShareAcknowledge | EndTxn) => {
+            answer.map_or(UNKNOWN_SERVER_ERROR, Response::first_error)
+        }
+        _ => 0,
     }
-    let code = match ApiKey::try_from(head.api) {
-        Ok(ApiKey::Produce) => first!(ProduceResponse, responses, partition_responses),
-        Ok(ApiKey::OffsetCommit) => first!(OffsetCommitResponse, topics, partitions),
-        Ok(ApiKey::TxnOffsetCommit) => first!(TxnOffsetCommitResponse, topics, partitions),
-        Ok(ApiKey::ShareAcknowledge) => first!(ShareAcknowledgeResponse, responses, partitions),
-        Ok(ApiKey::EndTxn) => read::<EndTxnResponse>(head.version, answer).map(|a| a.error_code),
-        _ => Some(0),
-    };
-    code.unwrap_or(UNKNOWN_SERVER_ERROR)
 }

@@ -1,6 +1,5 @@
 //! Responses with an error or a throttle time, in the form that Apache Kafka gives them in each version.
 
-use super::decode;
 use super::frame::{Frame, RequestHead};
 use super::rewrite::{self, RewriteError, edit, encode};
 use super::rules::Scope;
@@ -18,6 +17,7 @@ use kafka_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 use kafka_protocol::messages::*;
+use perjury_wire::decode_request;
 
 type Forged = Result<Option<Frame>, RewriteError>;
 
@@ -44,22 +44,25 @@ pub(super) fn refusal(head: RequestHead, request: &Frame, code: i16) -> Forged {
     }
     macro_rules! commit {
         ($request:ty, $response:ty, $topic:ty, $partition:ty) => {{
-            let (_, body) = decode::body::<$request>(head, request).map_err(failed)?;
+            let (_, body) =
+                decode_request::<$request>(request.message(), head.version).map_err(failed)?;
             let topics = body.topics.into_iter().map(|topic| {
                 let denied = |index| {
                     <$partition>::default().with_partition_index(index).with_error_code(code)
                 };
                 let partitions =
                     topic.partitions.iter().map(|one| denied(one.partition_index)).collect();
-                <$topic>::default().with_name(topic.name).with_partitions(partitions)
+                <$topic>::default()
+                    .with_name(topic.name)
+                    .with_topic_id(topic.topic_id)
+                    .with_partitions(partitions)
             });
             answer!(<$response>::default().with_topics(topics.collect()))
         }};
     }
     match ApiKey::try_from(head.api) {
         Ok(ApiKey::Produce) => rewrite::forge_produce(head, request, code),
-        // Later versions name topics by their ids.
-        Ok(ApiKey::OffsetCommit) if head.version < 10 => {
+        Ok(ApiKey::OffsetCommit) => {
             commit!(
                 OffsetCommitRequest,
                 OffsetCommitResponse,
@@ -67,7 +70,7 @@ pub(super) fn refusal(head: RequestHead, request: &Frame, code: i16) -> Forged {
                 OffsetCommitResponsePartition
             )
         }
-        Ok(ApiKey::TxnOffsetCommit) if head.version < 6 => {
+        Ok(ApiKey::TxnOffsetCommit) => {
             commit!(
                 TxnOffsetCommitRequest,
                 TxnOffsetCommitResponse,
@@ -76,10 +79,14 @@ pub(super) fn refusal(head: RequestHead, request: &Frame, code: i16) -> Forged {
             )
         }
         Ok(ApiKey::AddPartitionsToTxn) if head.version < 4 => {
-            answer!(partitions_denied(decode::body(head, request).map_err(failed)?.1, code))
+            answer!(partitions_denied(
+                decode_request(request.message(), head.version).map_err(failed)?.1,
+                code
+            ))
         }
         Ok(ApiKey::JoinGroup) => {
-            let (_, body) = decode::body::<JoinGroupRequest>(head, request).map_err(failed)?;
+            let (_, body) = decode_request::<JoinGroupRequest>(request.message(), head.version)
+                .map_err(failed)?;
             answer!(
                 JoinGroupResponse::default().with_error_code(code).with_member_id(body.member_id)
             )
@@ -90,7 +97,9 @@ pub(super) fn refusal(head: RequestHead, request: &Frame, code: i16) -> Forged {
             answer!(ConsumerGroupHeartbeatResponse::default().with_error_code(code))
         }
         Ok(ApiKey::InitProducerId) => {
-            let (_, body) = decode::body::<InitProducerIdRequest>(head, request).map_err(failed)?;
+            let (_, body) =
+                decode_request::<InitProducerIdRequest>(request.message(), head.version)
+                    .map_err(failed)?;
             // A producer without a transactional id has no coordinator, so only a broker that is starting can refuse it.
             let is_impossible =
                 body.transactional_id.is_none() && code != ResponseError::UnknownServerError.code();
@@ -196,7 +205,9 @@ impl Failure<'_> {
     }
 
     fn of_fetch(self, body: &mut FetchResponse) -> bool {
-        let Ok((_, asked)) = decode::body::<FetchRequest>(self.head, self.request) else {
+        let Ok((_, asked)) =
+            decode_request::<FetchRequest>(self.request.message(), self.head.version)
+        else {
             return false;
         };
         if self.scope == Scope::Request {
@@ -229,7 +240,7 @@ impl Failure<'_> {
                 return true;
             }
             (Scope::Request, _) => {}
-            _ if decode::body::<OffsetFetchRequest>(head, request)
+            _ if decode_request::<OffsetFetchRequest>(request.message(), head.version)
                 .is_ok_and(|(_, asked)| asked.require_stable) => {}
             _ => return false,
         }
@@ -251,7 +262,7 @@ impl Failure<'_> {
 /// The response with a throttle time, after which the client is to wait by itself (KIP-219).
 pub(super) fn throttled(head: RequestHead, request: &Frame, response: &Frame, ms: i32) -> Forged {
     if head.api == ApiKey::Fetch as i16 {
-        let (_, asked) = decode::body::<FetchRequest>(head, request)
+        let (_, asked) = decode_request::<FetchRequest>(request.message(), head.version)
             .map_err(|problem| RewriteError::of(head, problem))?;
         // Kafka sends a throttled consumer no records, and creates no fetch session for it.
         return edit("Fetch", head, response, |body: &mut FetchResponse| {
@@ -282,6 +293,7 @@ mod tests {
     use kafka_protocol::messages::offset_fetch_response::{
         OffsetFetchResponsePartition, OffsetFetchResponseTopic,
     };
+    use perjury_wire::decode_response;
 
     #[test]
     fn a_throttled_fetch_has_no_records_and_starts_no_session() {
@@ -295,7 +307,8 @@ mod tests {
             asked.encode(&mut message, 11).unwrap();
             let request = Frame::around(&message);
             let forged = throttled(request.request_head().unwrap(), &request, &response, 200);
-            let read: FetchResponse = decode::read(11, &forged.unwrap().unwrap()).unwrap();
+            let read: FetchResponse =
+                decode_response(forged.unwrap().unwrap().message(), 11).unwrap().1;
             let expected = FetchResponse::default().with_throttle_time_ms(200);
             assert_eq!(read, expected.with_session_id(session_id));
         }
@@ -314,7 +327,8 @@ mod tests {
                 encode(head.version, &ResponseHeader::default(), &body, &Bytes::new()).unwrap();
             let forged =
                 Failure { head, request, code: 16, scope }.in_place_of(&response).unwrap()?;
-            let read: OffsetFetchResponse = decode::read(head.version, &forged).unwrap();
+            let read: OffsetFetchResponse =
+                decode_response(forged.message(), head.version).unwrap().1;
             let partitions = read.topics.iter().flat_map(|topic| &topic.partitions);
             Some((
                 read.error_code,

@@ -8,9 +8,9 @@ use super::tap::{Fate, Passage};
 use super::wire::{Delivery, Exchange, Held, Inspector, Route};
 use super::{decode, forge, rewrite};
 use crate::probe::Stream;
-use bytes::Buf;
 use kafka_protocol::messages::ApiKey;
 use parking_lot::Mutex;
+use perjury_wire::{Request, Response, Undecodable};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
@@ -22,8 +22,6 @@ use tokio::time::Instant;
 
 /// How many frames wait in each direction of a connection before its sender has to wait too.
 const QUEUE: usize = 256;
-/// Kafka's API number of Produce, whose requests may want no answer.
-const PRODUCE: i16 = 0;
 /// How a request passes that no tap has seen.
 const UNSEEN: Passage = Passage { fate: Fate::Forward, number: None };
 
@@ -37,7 +35,7 @@ struct Outgoing {
     /// Who wants to know when such a request arrives.
     held: Option<Held>,
     /// Who wants to know of a response. One that waits may never reach its client, so it is told when it leaves.
-    answers: Option<(Exchange, Way)>,
+    answers: Option<(Exchange, Option<Response>, Way)>,
 }
 
 /// A request, with all who want to hear of its answer.
@@ -45,8 +43,17 @@ struct Outgoing {
 struct Asked {
     head: RequestHead,
     frame: Frame,
+    /// What it says, unless its API is unknown.
+    request: Option<Arc<Request>>,
     passage: Passage,
     exchange: Option<Exchange>,
+}
+
+impl Asked {
+    /// Whether the node will answer.
+    fn has_response(&self) -> bool {
+        self.request.as_ref().is_none_or(|request| request.has_response())
+    }
 }
 
 /// An answer that is to come.
@@ -165,14 +172,12 @@ impl Connection<'_> {
                 up.send(outgoing).await.map_err(ended)?;
                 continue;
             };
-            let exchange = self.exchange(head, &outgoing.frame);
-            let mut asked =
-                Asked { head, frame: outgoing.frame.clone(), passage: UNSEEN, exchange };
+            let mut asked = self.read_request(head, &outgoing.frame);
             if let Some(older) = rewrite::older_greeting(head) {
                 self.forge(older.map(Some), &asked, &down).await?;
                 continue;
             }
-            let passage = self.tapped(head, &outgoing.frame).await;
+            let passage = self.tapped(&asked).await;
             asked.passage = passage;
             if matches!(passage.fate, Fate::Refuse | Fate::Fail) {
                 let refusal = forge::for_tap(head, &outgoing.frame, passage.fate);
@@ -203,7 +208,8 @@ impl Connection<'_> {
                 Some((_, FrameAction::Delay(delay))) => delay_by(&mut outgoing, delay),
                 _ => {}
             }
-            if wants_answer(head, &outgoing.frame) {
+            let has_response = asked.has_response();
+            if has_response {
                 self.pending.lock().push_back(Awaited::Answer(asked));
             } else {
                 self.remember(Unanswered::WantsNoAnswer(head));
@@ -213,7 +219,7 @@ impl Connection<'_> {
             let copy = second.then(|| outgoing.frame.clone());
             up.send(outgoing).await.map_err(ended)?;
             if let Some(frame) = copy {
-                if wants_answer(head, &frame) {
+                if has_response {
                     self.pending.lock().push_back(Awaited::Second(head));
                 }
                 self.state.count(|counts| counts.added += 1);
@@ -223,15 +229,30 @@ impl Connection<'_> {
         Ok(())
     }
 
-    fn exchange(&self, head: RequestHead, frame: &Frame) -> Option<Exchange> {
-        let all = self.state.observers.as_ref()?;
-        all.wire.request(Route { broker: all.node.0, connection: self.number }, head, frame)
+    /// Decodes a request, and tells its listener.
+    fn read_request(&self, head: RequestHead, frame: &Frame) -> Asked {
+        let all = self.state.observers.as_ref();
+        let request =
+            all.and_then(|all| Request::read(frame.message(), &all.wire.topic_ids)).map(Arc::new);
+        let exchange = all.and_then(|all| {
+            let route = Route { broker: all.node.0, connection: self.number };
+            all.wire.request(route, head, (frame, request.as_ref()))
+        });
+        Asked { head, frame: frame.clone(), request, passage: UNSEEN, exchange }
+    }
+
+    /// Decodes a response, unless its API or its version is unknown.
+    fn read_response(&self, asked: &Asked, frame: &Frame) -> Option<Result<Response, Undecodable>> {
+        let ids = &self.state.observers.as_ref()?.wire.topic_ids;
+        Response::read(asked.request.as_ref()?, frame.message(), ids)
     }
 
     /// Waits for the tap's decision about a request.
-    async fn tapped(&self, head: RequestHead, frame: &Frame) -> Passage {
-        let Some((tap, node)) = self.state.tap() else { return UNSEEN };
-        match decode::request(head, frame, tap.oldest(head.api)) {
+    async fn tapped(&self, Asked { head, request, .. }: &Asked) -> Passage {
+        let Some(((tap, node), request)) = self.state.tap().zip(request.as_ref()) else {
+            return UNSEEN;
+        };
+        match decode::request(request, tap.oldest(head.api)) {
             Some(request) => tap.request_of(head.client, node, request).await,
             None => UNSEEN,
         }
@@ -260,8 +281,9 @@ impl Connection<'_> {
         };
         self.state.count(|counts| counts.dropped += 1);
         let Some(answer) = answer else { return Ok(true) };
-        self.tell(asked.passage, || decode::error(asked.head, &answer));
-        asked.exchange.iter().for_each(|one| one.answered(&answer, Way::Forgery));
+        let read = self.read_response(asked, &answer).and_then(Result::ok);
+        self.tell(asked.passage, || decode::error(asked.head.api, read.as_ref()));
+        asked.exchange.iter().for_each(|one| one.answered(&answer, read.as_ref(), Way::Forgery));
         let at_once = {
             let mut pending = self.pending.lock();
             if pending.is_empty() {
@@ -294,10 +316,13 @@ impl Connection<'_> {
             match frame.correlation().and_then(|correlation| self.asked(correlation)) {
                 None => down.send(self.outgoing(frame)).await.map_err(ended)?,
                 Some(Awaited::Answer(asked)) => {
-                    self.tell(asked.passage, || decode::error(asked.head, &frame));
-                    let ends = self.inspect(&asked, &frame) == Delivery::Withhold
-                        || asked.passage.fate == Fate::Cut;
-                    if ends || !self.answer(asked, frame, &down).await? {
+                    let read = self.read_response(&asked, &frame);
+                    let delivery = read.as_ref().and_then(|read| self.inspect(&asked, read));
+                    let read = read.and_then(Result::ok);
+                    self.tell(asked.passage, || decode::error(asked.head.api, read.as_ref()));
+                    let ends =
+                        delivery == Some(Delivery::Withhold) || asked.passage.fate == Fate::Cut;
+                    if ends || !self.answer(asked, (frame, read), &down).await? {
                         return Ok(());
                     }
                 }
@@ -316,15 +341,22 @@ impl Connection<'_> {
     async fn answer(
         &self,
         asked: Asked,
-        frame: Frame,
+        (frame, mut read): (Frame, Option<Response>),
         down: &mpsc::Sender<Outgoing>,
     ) -> io::Result<bool> {
-        let mut outgoing = self.outgoing(self.readdressed(&asked, frame));
+        // Responses about partitions are most of the traffic, and rarely have an address.
+        let is_plain = read.as_ref().is_some_and(|read| {
+            !read.names_leaders
+                && (!read.partitions.is_empty() || asked.head.api == ApiKey::Fetch as i16)
+        });
+        let mut outgoing =
+            self.outgoing(if is_plain { frame } else { self.readdressed(&asked, frame) });
         let hit = self.state.hit(asked.head, Direction::Down);
         let mut way = Way::Response;
         match self.changed(&asked, &outgoing.frame, hit.map(|(_, action)| action)) {
             Ok(Some(changed)) if changed != outgoing.frame => {
                 self.state.count(|counts| counts.changed += 1);
+                read = self.read_response(&asked, &changed).and_then(Result::ok);
                 (outgoing.frame, way) = (changed, Way::Forgery);
             }
             Err(error) if hit.is_some() => tracing::warn!(%error, "cannot change a response"),
@@ -339,7 +371,7 @@ impl Connection<'_> {
             Some((_, FrameAction::Delay(delay))) => delay_by(&mut outgoing, delay),
             _ => {}
         }
-        outgoing.answers = asked.exchange.map(|exchange| (exchange, way));
+        outgoing.answers = asked.exchange.map(|exchange| (exchange, read, way));
         down.send(outgoing).await.map_err(ended)?;
         Ok(true)
     }
@@ -390,10 +422,9 @@ impl Connection<'_> {
         Some((all.wire.inspector_of(head.client)?, all.node.0))
     }
 
-    fn inspect(&self, asked: &Asked, response: &Frame) -> Delivery {
-        self.inspector(asked.head).map_or(Delivery::Forward, |(inspector, broker)| {
-            inspector.inspect(broker, asked.frame.message(), response.message())
-        })
+    fn inspect(&self, asked: &Asked, response: &Result<Response, Undecodable>) -> Option<Delivery> {
+        let (inspector, broker) = self.inspector(asked.head)?;
+        Some(inspector.inspect(broker, asked.request.as_ref()?, response.as_ref()))
     }
 
     fn remember(&self, request: Unanswered) {
@@ -465,8 +496,8 @@ impl Connection<'_> {
             if let Some(held) = held {
                 held.exchange.capture(&frame, Way::Arrival);
             }
-            if let Some((exchange, way)) = answers {
-                exchange.answered(&frame, way);
+            if let Some((exchange, read, way)) = answers {
+                exchange.answered(&frame, read.as_ref(), way);
             }
             stream.write_all(&frame.0).await?;
             self.state.count_out(direction, &frame);
@@ -481,65 +512,9 @@ impl Connection<'_> {
 /// A Produce with `acks=0` has no response that could carry an error, so Kafka refuses it by closing the connection.
 fn ends_connection(action: FrameAction, asked: &Asked) -> bool {
     let is_refusal = matches!(action, FrameAction::Refuse(_));
-    action == FrameAction::Drop || (is_refusal && !wants_answer(asked.head, &asked.frame))
+    action == FrameAction::Drop || (is_refusal && !asked.has_response())
 }
 
 fn delay_by(outgoing: &mut Outgoing, delay: Duration) {
     outgoing.due = Some(outgoing.due.unwrap_or_else(Instant::now) + delay);
-}
-
-/// Whether the node will answer. Only a Produce request with `acks=0` gets no answer.
-fn wants_answer(head: RequestHead, frame: &Frame) -> bool {
-    head.api != PRODUCE || produce_acks(head.version, frame) != Some(0)
-}
-
-/// The `acks` of a Produce request, which follow the header and, from version 3 on, the
-/// transactional id; version 9 began the compact form (KIP-482).
-fn produce_acks(version: i16, frame: &Frame) -> Option<i16> {
-    let mut rest = frame.message();
-    let skip =
-        |rest: &mut bytes::Bytes, count: usize| (rest.len() >= count).then(|| rest.advance(count));
-    let short = |rest: &mut bytes::Bytes| (rest.len() >= 2).then(|| rest.get_i16());
-    skip(&mut rest, 8)?;
-    let client_id = short(&mut rest)?;
-    skip(&mut rest, usize::try_from(client_id).unwrap_or(0))?;
-    if version >= 9 {
-        // No tagged fields are defined for the request header; a compact string's length is one more.
-        let tagged = (rest.len() >= 2).then(|| rest.get_u8())?;
-        let length = rest.get_u8();
-        if tagged != 0 || length >= 0x80 {
-            return None;
-        }
-        skip(&mut rest, usize::from(length).saturating_sub(1))?;
-    } else if version >= 3 {
-        let length = short(&mut rest)?;
-        skip(&mut rest, usize::try_from(length).unwrap_or(0))?;
-    }
-    short(&mut rest)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use bytes::BytesMut;
-    use kafka_protocol::messages::{ProduceRequest, RequestHeader, TransactionalId};
-    use kafka_protocol::protocol::{Encodable, HeaderVersion, StrBytes};
-
-    #[test]
-    fn the_acks_of_a_produce_request_are_found_in_every_version() {
-        for version in 3..=12 {
-            for (acks, id) in [(0, None), (-1, None), (1, Some("an-id"))] {
-                let header = RequestHeader::default()
-                    .with_request_api_version(version)
-                    .with_client_id(Some(StrBytes::from_static_str("somebody")));
-                let id = id.map(|id| TransactionalId(StrBytes::from_static_str(id)));
-                let body = ProduceRequest::default().with_acks(acks).with_transactional_id(id);
-                let mut message = BytesMut::new();
-                header.encode(&mut message, ProduceRequest::header_version(version)).unwrap();
-                body.encode(&mut message, version).unwrap();
-                let frame = Frame::around(&message);
-                assert_eq!(produce_acks(version, &frame), Some(acks), "version {version}");
-            }
-        }
-    }
 }

@@ -1,7 +1,6 @@
 //! Rewrites messages in transit: addresses that would let clients bypass the proxy, and the changes that some faults
 //! make.
 
-use super::decode;
 use super::frame::{Frame, RequestHead};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
@@ -13,6 +12,7 @@ use kafka_protocol::messages::{
     ShareFetchResponse,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, StrBytes};
+use perjury_wire::{decode_request, decode_response};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -27,9 +27,6 @@ const ADDRESSED: [(ApiKey, i16); 7] = [
     (ApiKey::ShareFetch, ShareFetchResponse::VERSIONS.max),
     (ApiKey::ShareAcknowledge, ShareAcknowledgeResponse::VERSIONS.max),
 ];
-/// From these versions on, Produce and Fetch name new leaders with their addresses (KIP-951).
-const PRODUCE_NAMES_LEADERS: i16 = 10;
-const FETCH_NAMES_LEADERS: i16 = 16;
 
 /// Where clients have to be sent instead: node number → the proxy's address for it.
 pub(super) type Detours = BTreeMap<i32, SocketAddr>;
@@ -71,10 +68,10 @@ pub(super) fn response(
     match ApiKey::try_from(request.api) {
         Ok(ApiKey::Metadata) => listed!(MetadataResponse, brokers, node_id),
         Ok(ApiKey::DescribeCluster) => listed!(DescribeClusterResponse, brokers, broker_id),
-        Ok(ApiKey::Produce) if request.version >= PRODUCE_NAMES_LEADERS => {
+        Ok(ApiKey::Produce) => {
             listed!(ProduceResponse, node_endpoints, node_id)
         }
-        Ok(ApiKey::Fetch) if request.version >= FETCH_NAMES_LEADERS => {
+        Ok(ApiKey::Fetch) => {
             listed!(FetchResponse, node_endpoints, node_id)
         }
         Ok(ApiKey::ShareFetch) => listed!(ShareFetchResponse, node_endpoints, node_id),
@@ -145,10 +142,8 @@ pub(super) fn edit<R: Decodable + Encodable + HeaderVersion>(
 ) -> Result<Option<Frame>, RewriteError> {
     let version = request.version;
     let failed = |problem: String| RewriteError { what, version, problem };
-    let mut rest = response.message();
-    let header = ResponseHeader::decode(&mut rest, R::header_version(version))
+    let (header, mut body, rest) = decode_response::<R>(response.message(), version)
         .map_err(|error| failed(error.to_string()))?;
-    let mut body = R::decode(&mut rest, version).map_err(|error| failed(error.to_string()))?;
     if !change(&mut body) {
         return Ok(None);
     }
@@ -194,7 +189,7 @@ pub(super) fn forge_produce(
 ) -> Result<Option<Frame>, RewriteError> {
     let version = head.version;
     let failed = |problem: String| RewriteError { what: "Produce", version, problem };
-    let (_, body) = decode::body::<ProduceRequest>(head, request).map_err(failed)?;
+    let (_, body) = decode_request::<ProduceRequest>(request.message(), version).map_err(failed)?;
     if body.acks == 0 {
         return Ok(None);
     }
@@ -238,9 +233,7 @@ mod tests {
     }
 
     fn body<R: Decodable + HeaderVersion>(version: i16, frame: &Frame) -> R {
-        let mut message = frame.message();
-        ResponseHeader::decode(&mut message, R::header_version(version)).unwrap();
-        R::decode(&mut message, version).unwrap()
+        decode_response(frame.message(), version).unwrap().1
     }
 
     #[test]

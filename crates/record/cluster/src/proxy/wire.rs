@@ -4,14 +4,15 @@
 //! dropped, or still held when the connection ends.
 
 use super::capture::{Packet, Way, is_captured};
-use super::decode::{body, read};
 use super::frame::{Frame, RequestHead};
 use super::reply::Reply;
 use crate::client_id::{ClientId, NUMBERED};
-use bytes::Bytes;
-use kafka_protocol::messages::*;
+use kafka_protocol::messages::ApiKey;
 use parking_lot::Mutex;
 use perjury_wire::records::Batches;
+use perjury_wire::{
+    Partition, PartitionResult, Request, RequestBody, Response, TopicIds, Undecodable,
+};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -138,8 +139,13 @@ pub enum Delivery {
 
 /// Somebody who checks responses as the brokers send them, before any fault changes or drops them.
 pub trait Inspector: Send + Sync {
-    /// Checks a response against its request. Both are messages without the length of their frames.
-    fn inspect(&self, broker: i32, request: Bytes, response: Bytes) -> Delivery;
+    /// Checks a response against its request.
+    fn inspect(
+        &self,
+        broker: i32,
+        request: &Request,
+        response: Result<&Response, &Undecodable>,
+    ) -> Delivery;
 
     /// Hears of a response that is not the one due on its connection. `detail` completes the sentence "The response …".
     fn out_of_turn(&self, broker: i32, api: i16, version: i16, detail: &str);
@@ -174,6 +180,7 @@ struct Followed {
 pub struct Wire {
     clients: Mutex<HashMap<u64, Arc<Followed>>>,
     inspectors: Mutex<Vec<Subscription>>,
+    pub(super) topic_ids: TopicIds,
     /// Numbers clients and requests.
     last: AtomicU64,
 }
@@ -214,24 +221,17 @@ impl Wire {
         &self,
         route: Route,
         head: RequestHead,
-        frame: &Frame,
+        (frame, request): (&Frame, Option<&Arc<Request>>),
     ) -> Option<Exchange> {
         let client = head.number.and_then(|number| self.clients.lock().get(&number).cloned())?;
         let number = self.last.fetch_add(1, Ordering::Relaxed);
-        let mut exchange = Exchange {
-            client,
-            route,
-            head,
-            number,
-            offsets: Offsets::new(),
-            isolation_level: 0,
-            committed: false,
-        };
+        let (request, offsets) = (request.cloned(), Offsets::new());
+        let mut exchange = Exchange { client, route, head, number, request, offsets };
         if let Some(listener) = exchange.client.listener.upgrade() {
             listener.sent(number, route.broker, head.api);
         }
         if exchange.capture(frame, Way::Request) {
-            exchange.ask(frame).unwrap_or_else(|| exchange.give_up());
+            exchange.ask().unwrap_or_else(|| exchange.give_up());
         }
         Some(exchange)
     }
@@ -244,26 +244,16 @@ pub(super) struct Exchange {
     route: Route,
     head: RequestHead,
     number: u64,
-    /// Those of a fetch or a commit.
+    /// There is none if its API is unknown.
+    pub(super) request: Option<Arc<Request>>,
+    /// Those of a fetch, with the partitions that its session remembers.
     offsets: Offsets,
-    isolation_level: i8,
-    committed: bool,
 }
 
 /// A request that the proxy holds back.
 pub(super) struct Held {
     pub(super) exchange: Exchange,
     _listener: Option<Arc<dyn Listener>>,
-}
-
-/// The partitions of some topics, each with its key.
-macro_rules! keyed {
-    ($topics:expr, $name:ident, $partitions:ident, $index:ident) => {
-        $topics.into_iter().flat_map(|topic| {
-            let name = topic.$name.0;
-            topic.$partitions.into_iter().map(move |one| (format!("{name}-{}", one.$index), one))
-        })
-    };
 }
 
 impl Exchange {
@@ -287,6 +277,12 @@ impl Exchange {
             let port = FIRST_PORT
                 + u16::try_from(self.route.connection % u64::from(u16::MAX - FIRST_PORT))
                     .unwrap_or(0);
+            let named = self
+                .request
+                .iter()
+                .filter(|_| way == Way::Request)
+                .flat_map(|one| one.partitions());
+            let by_id = named.filter(|one| !one.topic_id.is_nil() && !one.topic.is_empty());
             listener.capture(Packet {
                 time: std::time::Duration::ZERO,
                 client: 0,
@@ -294,212 +290,172 @@ impl Exchange {
                 port,
                 way,
                 frame: frame.0.clone(),
+                topics: by_id.map(|one| (one.topic_id, one.topic.clone())).collect(),
             });
         }
         listener.is_listening()
     }
 
+    /// Says that a message cannot be read, if a listener would have been told what it holds.
     fn give_up(&self) {
-        self.tell(Message::Unreadable { api: self.head.api, version: self.head.version });
+        use ApiKey::*;
+        let RequestHead { api, version, .. } = self.head;
+        self.tell(match ApiKey::try_from(api) {
+            Ok(
+                Produce | Fetch | EndTxn | OffsetCommit | TxnOffsetCommit | OffsetFetch
+                | ListOffsets | OffsetForLeaderEpoch,
+            ) => Message::Unreadable { api, version },
+            _ => Message::Other,
+        });
     }
 
-    fn ask(&mut self, frame: &Frame) -> Option<()> {
-        let head = self.head;
-        macro_rules! commit {
-            ($request:ty) => {
-                for (key, one) in keyed!(
-                    body::<$request>(head, frame).ok()?.1.topics,
-                    name,
-                    partitions,
-                    partition_index
-                ) {
-                    self.offsets.insert(key.clone(), one.committed_offset);
-                    self.tell(Message::OffsetCommitRequest { key, offset: one.committed_offset });
-                }
-            };
-        }
-        match ApiKey::try_from(head.api) {
-            Ok(api)
-                if super::decode::READABLE
-                    .iter()
-                    .any(|(key, most)| *key == api && head.version > *most) =>
-            {
-                return None;
-            }
-            Ok(ApiKey::Produce) => {
-                let (_, ProduceRequest { acks, topic_data, .. }) = body(head, frame).ok()?;
-                for (key, one) in keyed!(topic_data, name, partition_data, index) {
-                    let batches = Batches::read(one.records.unwrap_or_default())?;
-                    self.tell(Message::ProduceRequest { key, number: self.number, acks, batches });
+    fn ask(&mut self) -> Option<()> {
+        match &self.request.clone()?.body {
+            RequestBody::Unreadable(_) => return None,
+            RequestBody::Produce { acks, records } => {
+                for (partition, records) in records {
+                    let (key, batches) = (partition.to_string(), Batches::read(records.clone())?);
+                    self.tell(Message::ProduceRequest {
+                        key,
+                        number: self.number,
+                        acks: *acks,
+                        batches,
+                    });
                 }
             }
-            Ok(ApiKey::Fetch) => self.ask_to_fetch(body(head, frame).ok()?.1),
-            Ok(ApiKey::EndTxn) => {
-                let (
-                    _,
-                    EndTxnRequest {
-                        transactional_id, producer_id, producer_epoch, committed, ..
-                    },
-                ) = body(head, frame).ok()?;
-                self.committed = committed;
+            RequestBody::Fetch { session_epoch, offsets, forgotten, .. } => {
+                self.ask_to_fetch(*session_epoch, offsets, forgotten);
+            }
+            &RequestBody::EndTxn {
+                ref transactional_id,
+                producer_id,
+                producer_epoch,
+                committed,
+            } => {
+                let transactional_id = transactional_id.to_string();
                 self.tell(Message::EndTxnRequest {
-                    transactional_id: transactional_id.to_string(),
-                    producer_id: producer_id.0,
+                    transactional_id,
+                    producer_id,
                     producer_epoch,
                     committed,
                 });
             }
-            Ok(ApiKey::ListOffsets) => {
-                self.isolation_level =
-                    body::<ListOffsetsRequest>(head, frame).ok()?.1.isolation_level;
-                self.tell(Message::Other);
+            RequestBody::Commit { offsets, .. } => {
+                for (partition, offset) in offsets {
+                    self.tell(Message::OffsetCommitRequest {
+                        key: partition.to_string(),
+                        offset: *offset,
+                    });
+                }
             }
-            Ok(ApiKey::OffsetCommit) => commit!(OffsetCommitRequest),
-            Ok(ApiKey::TxnOffsetCommit) => commit!(TxnOffsetCommitRequest),
             _ => self.tell(Message::Other),
         }
         Some(())
     }
 
-    fn ask_to_fetch(&mut self, request: FetchRequest) {
-        let FetchRequest { isolation_level, topics, .. } = request;
+    fn ask_to_fetch(
+        &mut self,
+        session_epoch: i32,
+        offsets: &[(Partition, i64)],
+        forgotten: &[Partition],
+    ) {
         let mut positions = self.client.positions.lock();
         let own = positions.entry(self.route.broker).or_default();
         // Only an incremental fetch builds on the one before it.
-        if request.session_epoch <= 0 {
+        if session_epoch <= 0 {
             own.clear();
         }
-        for topic in &request.forgotten_topics_data {
-            for partition in &topic.partitions {
-                own.remove(&format!("{}-{partition}", topic.topic.0));
-            }
+        for partition in forgotten {
+            own.remove(&partition.to_string());
         }
-        own.extend(
-            keyed!(topics, topic, partitions, partition).map(|(key, one)| (key, one.fetch_offset)),
-        );
-        (self.offsets, self.isolation_level) = (own.clone(), isolation_level);
+        own.extend(offsets.iter().map(|(partition, offset)| (partition.to_string(), *offset)));
+        self.offsets = own.clone();
     }
 
-    /// Tells of its response.
-    pub(super) fn answered(&self, frame: &Frame, way: Way) {
+    /// Tells of its response. There is no `response` if the frame does not decode.
+    pub(super) fn answered(&self, frame: &Frame, response: Option<&Response>, way: Way) {
         let Some(listener) = self.client.listener.upgrade() else { return };
         listener.receives(self.route.broker, self.head.api, self.head.version);
-        if self.capture(frame, way) {
-            let is_fetch = self.head.api == ApiKey::Fetch as i16;
-            let mut reply = Reply::of(self.head, frame, self.offsets.keys().filter(|_| is_fetch));
-            let mut tell = |message| {
-                reply.add(&message);
-                listener.hear(message);
-            };
-            self.answer(frame, &mut tell).unwrap_or_else(|| self.give_up());
-            listener.got(self.number, reply);
+        if !self.capture(frame, way) {
+            return;
         }
+        let read = self.request.as_deref().zip(response);
+        read.and_then(|(request, response)| self.answer(request, response))
+            .unwrap_or_else(|| self.give_up());
+        let reply =
+            read.map(|(request, response)| Reply::of(request.api, response, self.offsets.keys()));
+        listener.got(self.number, reply.unwrap_or_default());
     }
 
-    fn answer(&self, frame: &Frame, tell: &mut impl FnMut(Message)) -> Option<()> {
-        let version = self.head.version;
-        macro_rules! commit {
-            ($response:ty) => {
-                for (key, one) in keyed!(
-                    read::<$response>(version, frame)?.topics,
-                    name,
-                    partitions,
-                    partition_index
-                ) {
-                    let offset = *self.offsets.get(&key)?;
-                    tell(Message::OffsetCommitResponse { key, offset, error_code: one.error_code });
-                }
-            };
-        }
-        match ApiKey::try_from(self.head.api) {
-            Ok(ApiKey::Produce) => {
-                let ProduceResponse { responses, .. } = read(version, frame)?;
-                for (key, one) in keyed!(responses, name, partition_responses, index) {
-                    let (number, error_code, base_offset) =
-                        (self.number, one.error_code, one.base_offset);
-                    tell(Message::ProduceResponse { key, number, error_code, base_offset });
-                }
+    fn answer(&self, request: &Request, response: &Response) -> Option<()> {
+        match (&request.body, response.error_code) {
+            (&RequestBody::EndTxn { committed, .. }, error_code) => {
+                self.tell(Message::EndTxnResponse { committed, error_code });
             }
-            Ok(ApiKey::Fetch) => self.fetched(read(version, frame)?, tell)?,
-            Ok(ApiKey::EndTxn) => {
-                let EndTxnResponse { error_code, .. } = read(version, frame)?;
-                tell(Message::EndTxnResponse { committed: self.committed, error_code });
+            (RequestBody::OffsetFetch { .. }, error_code) if error_code != 0 => {
+                self.tell(Message::OffsetFetchResponse { key: None, offset: -1, error_code });
             }
-            Ok(ApiKey::OffsetCommit) => commit!(OffsetCommitResponse),
-            Ok(ApiKey::TxnOffsetCommit) => commit!(TxnOffsetCommitResponse),
-            Ok(ApiKey::OffsetFetch) => Self::offsets_fetched(read(version, frame)?, tell),
-            Ok(ApiKey::ListOffsets) => {
-                let ListOffsetsResponse { topics, .. } = read(version, frame)?;
-                for (key, one) in keyed!(topics, name, partitions, partition_index) {
-                    tell(Message::ListOffsetsResponse {
-                        key,
-                        offset: one.offset,
-                        isolation_level: self.isolation_level,
-                        error_code: one.error_code,
-                    });
-                }
-            }
-            Ok(ApiKey::OffsetForLeaderEpoch) => {
-                let OffsetForLeaderEpochResponse { topics, .. } = read(version, frame)?;
-                for (key, one) in keyed!(topics, topic, partitions, partition)
-                    .filter(|(_, one)| one.error_code == 0)
-                {
-                    tell(Message::OffsetForLeaderEpochResponse { key, end_offset: one.end_offset });
-                }
-            }
-            _ => {}
+            _ => response
+                .partitions
+                .iter()
+                .try_for_each(|result| self.answer_for(request, result))?,
         }
         Some(())
     }
 
-    fn fetched(&self, response: FetchResponse, tell: &mut impl FnMut(Message)) -> Option<()> {
-        for (key, one) in keyed!(response.responses, topic, partitions, partition_index) {
-            if let end_offset @ 0.. = one.diverging_epoch.end_offset {
-                tell(Message::OffsetForLeaderEpochResponse { key: key.clone(), end_offset });
-            }
-            // An inspector reports a partition that nobody asked for.
-            let Some(&fetch_offset) = self.offsets.get(&key) else { continue };
-            let aborted = one.aborted_transactions.iter().flatten();
-            tell(Message::FetchResponse(Fetched {
-                fetch_offset,
+    fn answer_for(&self, request: &Request, result: &PartitionResult) -> Option<()> {
+        let (key, &PartitionResult { error_code, offset, .. }) =
+            (result.partition.to_string(), result);
+        self.tell(match &request.body {
+            RequestBody::Produce { .. } => Message::ProduceResponse {
                 key,
-                isolation_level: self.isolation_level,
-                error_code: one.error_code,
-                log_start_offset: (one.log_start_offset >= 0).then_some(one.log_start_offset),
-                aborted_transactions: aborted
-                    .map(|one| Aborted {
-                        first_offset: one.first_offset,
-                        producer_id: one.producer_id.0,
-                    })
-                    .collect(),
-                batches: Batches::read(one.records.unwrap_or_default())?,
-            }));
-        }
+                number: self.number,
+                error_code,
+                base_offset: offset,
+            },
+            RequestBody::Fetch { isolation_level, .. } => {
+                return self.fetched(key, *isolation_level, result);
+            }
+            RequestBody::Commit { offsets, .. } => {
+                let (_, offset) =
+                    offsets.iter().find(|(partition, _)| *partition == result.partition)?;
+                Message::OffsetCommitResponse { key, offset: *offset, error_code }
+            }
+            RequestBody::OffsetFetch { .. } => {
+                Message::OffsetFetchResponse { key: Some(key), offset, error_code }
+            }
+            &RequestBody::ListOffsets { isolation_level, .. } => {
+                Message::ListOffsetsResponse { key, offset, isolation_level, error_code }
+            }
+            _ if request.api == ApiKey::OffsetForLeaderEpoch && error_code == 0 => {
+                Message::OffsetForLeaderEpochResponse { key, end_offset: offset }
+            }
+            _ => return Some(()),
+        });
         Some(())
     }
 
-    fn offsets_fetched(response: OffsetFetchResponse, tell: &mut impl FnMut(Message)) {
-        macro_rules! group {
-            ($group:ident) => {
-                if $group.error_code != 0 {
-                    return tell(Message::OffsetFetchResponse {
-                        key: None,
-                        offset: -1,
-                        error_code: $group.error_code,
-                    });
-                }
-                for (key, one) in keyed!($group.topics, name, partitions, partition_index) {
-                    tell(Message::OffsetFetchResponse {
-                        key: Some(key),
-                        offset: one.committed_offset,
-                        error_code: one.error_code,
-                    });
-                }
-            };
+    fn fetched(&self, key: String, isolation_level: i8, result: &PartitionResult) -> Option<()> {
+        if let end_offset @ 0.. = result.offset {
+            self.tell(Message::OffsetForLeaderEpochResponse { key: key.clone(), end_offset });
         }
-        group!(response);
-        for group in response.groups {
-            group!(group);
-        }
+        // An inspector reports a partition that nobody asked for.
+        let Some(&fetch_offset) = self.offsets.get(&key) else { return Some(()) };
+        let aborted = result.aborted_transactions.iter();
+        self.tell(Message::FetchResponse(Fetched {
+            fetch_offset,
+            key,
+            isolation_level,
+            error_code: result.error_code,
+            log_start_offset: Some(result.log_start_offset).filter(|offset| *offset >= 0),
+            aborted_transactions: aborted
+                .map(|one| Aborted {
+                    first_offset: one.first_offset,
+                    producer_id: one.producer_id.0,
+                })
+                .collect(),
+            batches: Batches::read(result.records.clone())?,
+        }));
+        Some(())
     }
 }

@@ -1,25 +1,30 @@
-//! The requests that write, read and trim logs.
+//! The requests that write to logs, look up their offsets, and trim them.
 
-use super::records::{Writer, encode, visible};
-use super::{Client, Interrupted, Outcome, TIMEOUT_MS, decoded, ended, result, succeeded};
+use super::fetch::TOPIC_ID_VERSION;
+use super::records::{Writer, encode};
+use super::{Client, Outcome, TIMEOUT_MS, ended, succeeded};
 use kafka_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsTopic,
 };
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::*;
-use perjury_sequences::operations::{Batch, DeleteRecords, Fetch, ListOffsets, Produce, Target};
-use perjury_sequences::{Answer, Failure};
+use perjury_sequences::operations::{
+    Batch, DeleteRecords, Flaw, ListOffsets, Point, Produce, Target,
+};
+use perjury_sequences::{Answer, Failure, Place};
 use std::collections::BTreeMap;
-use tokio::time::Instant;
 
-/// From this version on, Produce and Fetch name a topic by its id.
-const TOPIC_ID_VERSION: i16 = 13;
-const FETCH_BYTES: i32 = 4 << 20;
-const FETCH_WAIT_MS: i32 = 10;
-/// No log of a sequence has so many batches, so a broker that goes on beyond this invents them.
-const FETCHES_MAX: usize = 200;
+/// No topic of a sequence has a partition with this number.
+const UNKNOWN_PARTITION: i32 = 99;
+const INVALID_ACKS: i16 = 2;
+
+/// Where the request sends a batch.
+fn addressed(op: &Produce, Batch { place, .. }: &Batch) -> Place {
+    let partition =
+        if op.flaw == Some(Flaw::Partition) { UNKNOWN_PARTITION } else { place.partition };
+    Place { topic: place.topic.clone(), partition }
+}
 
 impl Client<'_> {
     pub(super) async fn produce(&mut self, op: &Produce, version: i16) -> Outcome {
@@ -34,23 +39,18 @@ impl Client<'_> {
             if op.acks == Some(0) {
                 return self.produce_without_response(&leader, &request, version).await;
             }
-            let response = self.ask(&leader, &request, version).await?;
-            for Batch { place, .. } in batches {
-                let (name, id) = (self.topic_name(&place.topic), self.topic_id(&place.topic));
-                let topics = response.responses.iter().filter(|one| {
-                    if version < TOPIC_ID_VERSION { one.name == name } else { one.topic_id == id }
-                });
-                let found = result(
-                    topics
-                        .flat_map(|one| &one.partition_responses)
-                        .find(|one| one.index == place.partition),
-                )?;
-                let timestamp = (found.log_append_time_ms > 0)
-                    .then(|| found.log_append_time_ms - self.origin_ms);
-                let written =
-                    Answer { offset: Some(found.base_offset), timestamp, ..Answer::default() };
+            let response = self.ask(&leader, &request, version).await?.response;
+            for batch in batches {
+                let found = self.result_for(&response, &addressed(op, batch))?;
+                let written = Answer {
+                    offset: Some(found.offset),
+                    timestamp: (found.timestamp > 0).then(|| found.timestamp - self.origin_ms),
+                    log_start_offset: (found.log_start_offset >= 0)
+                        .then_some(found.log_start_offset),
+                    ..Answer::default()
+                };
                 answers.insert(
-                    place,
+                    &batch.place,
                     if found.error_code == 0 { written } else { ended(found.error_code) },
                 );
             }
@@ -68,22 +68,20 @@ impl Client<'_> {
     ) -> Outcome<ProduceRequest> {
         let mut topics = BTreeMap::<&str, Vec<PartitionProduceData>>::new();
         for batch in batches {
-            let records = encode(batch, op.codec, writer, self.origin_ms);
-            let records = records.ok_or_else(|| {
-                Interrupted::Failed(Failure::NotSent("a batch cannot be encoded".into()))
-            })?;
+            let records = encode(op, batch, writer, self.origin_ms);
+            let records =
+                records.ok_or_else(|| Failure::NotSent("a batch cannot be encoded".into()))?;
             let data = PartitionProduceData::default()
-                .with_index(batch.place.partition)
+                .with_index(addressed(op, batch).partition)
                 .with_records(Some(records));
             topics.entry(&batch.place.topic).or_default().push(data);
         }
         let named = |(topic, partitions)| {
-            let data = TopicProduceData::default().with_partition_data(partitions);
-            if version < TOPIC_ID_VERSION {
-                data.with_name(self.topic_name(topic))
-            } else {
-                data.with_topic_id(self.topic_id(topic))
-            }
+            let (name, id) = self.name_or_id(topic, version >= TOPIC_ID_VERSION);
+            TopicProduceData::default()
+                .with_name(name)
+                .with_topic_id(id)
+                .with_partition_data(partitions)
         };
         let id = op
             .producer
@@ -92,7 +90,11 @@ impl Client<'_> {
             .map(|name| TransactionalId(self.name(name)));
         Ok(ProduceRequest::default()
             .with_transactional_id(id)
-            .with_acks(op.acks.unwrap_or(-1))
+            .with_acks(if op.flaw == Some(Flaw::Acks) {
+                INVALID_ACKS
+            } else {
+                op.acks.unwrap_or(-1)
+            })
             .with_timeout_ms(TIMEOUT_MS)
             .with_topic_data(topics.into_iter().map(named).collect()))
     }
@@ -104,48 +106,9 @@ impl Client<'_> {
         request: &ProduceRequest,
         version: i16,
     ) -> Outcome {
-        let deadline = Instant::now() + self.timeout;
-        self.connection(leader).await?.send(request, version, deadline).await?;
+        self.send(leader, request, version).await?;
         self.ask(leader, &ApiVersionsRequest::default(), 0).await?;
         Ok(Answer::default())
-    }
-
-    pub(super) async fn fetch(&mut self, op: &Fetch, version: i16) -> Outcome {
-        let (leader, max_bytes) =
-            (self.leader(&op.place).await?, op.max_bytes.unwrap_or(FETCH_BYTES));
-        let (mut answer, mut offset) = (Answer::default(), op.offset);
-        for _ in 0..FETCHES_MAX {
-            let partition = FetchPartition::default()
-                .with_partition(op.place.partition)
-                .with_fetch_offset(offset)
-                .with_partition_max_bytes(max_bytes);
-            let topic = FetchTopic::default().with_partitions(vec![partition]);
-            let topic = match version {
-                ..TOPIC_ID_VERSION => topic.with_topic(self.topic_name(&op.place.topic)),
-                _ => topic.with_topic_id(self.topic_id(&op.place.topic)),
-            };
-            let request = FetchRequest::default()
-                .with_max_wait_ms(FETCH_WAIT_MS)
-                .with_min_bytes(1)
-                .with_max_bytes(max_bytes)
-                .with_isolation_level(op.read_committed.into())
-                .with_topics(vec![topic]);
-            let response = self.ask(&leader, &request, version).await?;
-            succeeded(response.error_code)?;
-            let found =
-                result(response.responses.into_iter().flat_map(|topic| topic.partitions).next())?;
-            succeeded(found.error_code)?;
-            let batches = decoded(found.records)?;
-            let aborted =
-                found.aborted_transactions.filter(|_| op.read_committed).unwrap_or_default();
-            answer.records.extend(visible(&batches, offset, aborted, self.origin_ms));
-            answer.high_watermark = Some(found.high_watermark);
-            match batches.end.filter(|end| *end > offset && *end < found.high_watermark) {
-                Some(end) => offset = end,
-                None => break,
-            }
-        }
-        Ok(answer)
     }
 
     pub(super) async fn list_offsets(&mut self, op: &ListOffsets, version: i16) -> Outcome {
@@ -167,27 +130,29 @@ impl Client<'_> {
             .with_timeout_ms(TIMEOUT_MS)
             .with_topics(vec![topic]);
         let leader = self.leader(&op.place).await?;
-        let response = self.ask(&leader, &request, version).await?;
-        let found = result(response.topics.iter().flat_map(|topic| &topic.partitions).next())?;
-        Ok(Answer {
-            offset: (found.error_code == 0).then_some(found.offset),
-            ..ended(found.error_code)
-        })
+        let response = self.ask(&leader, &request, version).await?.response;
+        let found = self.result_for(&response, &op.place)?;
+        succeeded(found.error_code)?;
+        let has_record =
+            found.offset >= 0 && matches!(op.target, Target::Time(_) | Target::LargestTimestamp);
+        let timestamp = has_record.then(|| found.timestamp.saturating_sub(self.origin_ms));
+        Ok(Answer { offset: Some(found.offset), timestamp, ..Answer::default() })
     }
 
     pub(super) async fn delete_records(&mut self, op: &DeleteRecords, version: i16) -> Outcome {
+        let Point { place, offset, .. } = &op.below;
         let partition = DeleteRecordsPartition::default()
-            .with_partition_index(op.place.partition)
-            .with_offset(op.offset);
+            .with_partition_index(place.partition)
+            .with_offset(*offset);
         let topic = DeleteRecordsTopic::default()
-            .with_name(self.topic_name(&op.place.topic))
+            .with_name(self.topic_name(&place.topic))
             .with_partitions(vec![partition]);
         let request =
             DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
-        let leader = self.leader(&op.place).await?;
-        let response = self.ask(&leader, &request, version).await?;
-        let found = result(response.topics.iter().flat_map(|topic| &topic.partitions).next())?;
+        let leader = self.leader(place).await?;
+        let response = self.ask(&leader, &request, version).await?.response;
+        let found = self.result_for(&response, place)?;
         succeeded(found.error_code)?;
-        Ok(Answer { offset: Some(found.low_watermark), ..Answer::default() })
+        Ok(Answer { offset: Some(found.offset), ..Answer::default() })
     }
 }

@@ -1,8 +1,10 @@
 //! Turns the steps of one sequence into raw requests, and their responses into answers.
 
+mod fetch;
 mod groups;
 mod logs;
 mod records;
+mod routes;
 mod share;
 mod topics;
 mod transactions;
@@ -10,20 +12,18 @@ mod transactions;
 pub(crate) use topics::creation;
 
 use bytes::Bytes;
-use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Message, Request, StrBytes};
 use perjury_cluster::Cluster;
-use perjury_cluster::probe::{Connection, ProbeError, error_name};
+use perjury_cluster::probe::{Checked, Connection, ProbeError};
 use perjury_history::responses::Defect;
 use perjury_sequences::{Answer, Failure, Op, Place, Step, Versions};
-use perjury_wire::ResponseChecker;
 use perjury_wire::records::Batches;
+use perjury_wire::{Api, PartitionResult, Response, TopicIds, api_name, error_name};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::time::{Duration, SystemTime};
 use tokio::time::Instant;
-use uuid::Uuid;
 
 /// What brokers are asked to wait at most, where a request has such a field.
 const TIMEOUT_MS: i32 = 10_000;
@@ -32,6 +32,48 @@ const SETTLING_ONE_IN: u32 = 4;
 /// The pause before a request is repeated.
 pub(crate) const PAUSE: Duration = Duration::from_millis(20);
 
+/// The requests by which the client only finds its way, or waits for a change. A step says nothing of them unless they fail.
+const OF_CLIENT: [i16; 5] = [
+    MetadataRequest::KEY,
+    ListOffsetsRequest::KEY,
+    CreateTopicsRequest::KEY,
+    FetchRequest::KEY,
+    ApiVersionsRequest::KEY,
+];
+
+/// What the user has set for all sequences.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Settings {
+    pub(crate) replication_factor: i16,
+    /// The least time that a response may take.
+    pub(crate) request_timeout: Duration,
+    pub(crate) session_timeout_ms: i32,
+    pub(crate) transaction_timeout_ms: i32,
+}
+
+impl Settings {
+    /// From the properties of the clients. A member sends no heartbeats and a sequence may wait for a restart, so the defaults are long.
+    pub(crate) fn new(replication_factor: i16, properties: &BTreeMap<String, String>) -> Settings {
+        let given = |name: &str| {
+            properties.get(name).and_then(|ms| ms.parse::<i32>().ok()).filter(|ms| *ms > 0)
+        };
+        Settings {
+            replication_factor,
+            request_timeout: Duration::from_millis(
+                given("request.timeout.ms").unwrap_or(0).unsigned_abs().into(),
+            ),
+            session_timeout_ms: given("session.timeout.ms").unwrap_or(60_000),
+            transaction_timeout_ms: given("transaction.timeout.ms").unwrap_or(300_000),
+        }
+    }
+
+    /// A sequence ends well before a broker may abort its transactions.
+    pub(crate) fn longest_sequence(self) -> Duration {
+        Duration::from_millis(self.transaction_timeout_ms.min(300_000).unsigned_abs().into()) * 3
+            / 4
+    }
+}
+
 type Outcome<T = Answer> = Result<T, Interrupted>;
 
 /// Why a step ends before its last request.
@@ -39,6 +81,12 @@ enum Interrupted {
     Failed(Failure),
     /// A request before the step's own got this error.
     Refused(i16),
+}
+
+impl From<Failure> for Interrupted {
+    fn from(failure: Failure) -> Self {
+        Interrupted::Failed(failure)
+    }
 }
 
 impl From<ProbeError> for Interrupted {
@@ -60,20 +108,18 @@ fn succeeded(code: i16) -> Outcome<()> {
     if code == 0 { Ok(()) } else { Err(Interrupted::Refused(code)) }
 }
 
+fn invalid(sentence: &str) -> Interrupted {
+    Failure::Invalid(sentence.to_owned()).into()
+}
+
 /// The result that a response has to have.
 fn result<T>(found: Option<T>) -> Outcome<T> {
-    found.ok_or_else(|| {
-        Interrupted::Failed(Failure::Invalid(
-            "the response lacks the result that was asked for".into(),
-        ))
-    })
+    found.ok_or_else(|| invalid("the response lacks the result that was asked for"))
 }
 
 /// The record batches of a response.
-fn decoded(records: Option<Bytes>) -> Outcome<Batches> {
-    Batches::read(records.unwrap_or_default()).ok_or_else(|| {
-        Interrupted::Failed(Failure::Invalid("the records of the response do not decode".into()))
-    })
+fn decoded(records: Bytes) -> Outcome<Batches> {
+    Batches::read(records).ok_or_else(|| invalid("the records of the response do not decode"))
 }
 
 /// The versions of each request that Perjury can send.
@@ -113,27 +159,28 @@ pub(crate) fn known_versions() -> BTreeMap<i16, Versions> {
     )
 }
 
-/// Where a topic is, as Metadata last said.
-#[derive(Debug, Clone, Default)]
-struct Route {
-    id: Uuid,
-    leaders: BTreeMap<i32, String>,
-    is_stale: bool,
-}
-
 /// The client of one sequence.
 pub(crate) struct Client<'c> {
     cluster: &'c Cluster,
     /// How the names of its topics, groups and transactional ids begin.
     prefix: String,
-    replication_factor: i16,
+    settings: Settings,
     /// T, in milliseconds since 1970.
     origin_ms: i64,
     timeout: Duration,
     /// Brokers learn of a change of a topic a little after it is acknowledged. They get so long for that.
     settling: Duration,
     connections: BTreeMap<String, Connection>,
-    routes: BTreeMap<String, Route>,
+    /// Until when a broker does not want to hear from this client (KIP-219).
+    muted: BTreeMap<String, Instant>,
+    /// Whether any has ever said so.
+    pub(crate) was_throttled: bool,
+    /// The API and the version of each request of the present step.
+    sent: Vec<(i16, i16)>,
+    topic_ids: TopicIds,
+    routes: BTreeMap<String, routes::Route>,
+    controller: Option<String>,
+    sessions: BTreeMap<fetch::Consumer, fetch::Session>,
     coordinators: BTreeMap<String, String>,
     producers: BTreeMap<String, transactions::Instances>,
     groups: BTreeMap<String, groups::Members>,
@@ -148,21 +195,28 @@ impl<'c> Client<'c> {
     pub(crate) fn new(
         cluster: &'c Cluster,
         prefix: String,
-        replication_factor: i16,
+        settings: Settings,
         timeout: Duration,
     ) -> Self {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
         let origin_ms = i64::try_from(now.as_millis()).unwrap_or(0);
-        let (connections, routes, coordinators, producers, groups, topics) = Default::default();
+        let (connections, muted, sent, topic_ids, routes, sessions) = Default::default();
+        let (coordinators, producers, groups, topics) = Default::default();
         Client {
             cluster,
             prefix,
-            replication_factor,
+            settings,
             origin_ms,
-            timeout,
+            timeout: timeout.max(settings.request_timeout),
             settling: timeout / SETTLING_ONE_IN,
             connections,
+            muted,
+            was_throttled: false,
+            sent,
+            topic_ids,
             routes,
+            controller: None,
+            sessions,
             coordinators,
             producers,
             groups,
@@ -178,8 +232,47 @@ impl<'c> Client<'c> {
 
     /// Sends the requests of a step.
     pub(crate) async fn perform(&mut self, step: &Step) -> Answer {
+        self.sent.clear();
+        let outcome = self.send_all(step).await;
+        let is_other = |(key, _): &&(i16, i16)| Some(&*api_name(*key)) != step.api();
+        let last = self.sent.last().filter(is_other).filter(|_| outcome.is_err());
+        let others = self
+            .sent
+            .iter()
+            .filter(|(key, _)| !OF_CLIENT.contains(key))
+            .filter(is_other)
+            .chain(last);
+        let (also_sent, ended_by) = (
+            others.map(|(key, version)| (api_name(*key), *version)).collect(),
+            last.map(|(key, _)| api_name(*key)),
+        );
+        let answer = match outcome {
+            Ok(answer) => answer,
+            Err(Interrupted::Refused(code)) => ended(code),
+            Err(Interrupted::Failed(failure)) => {
+                self.disconnect();
+                Answer::failed(failure)
+            }
+        };
+        Answer { also_sent, ended_by: ended_by.or(answer.ended_by), ..answer }
+    }
+
+    /// The same. With `needs_proof`, the brokers must first show that they keep up with the changes of topics.
+    pub(crate) async fn perform_after(&mut self, step: &Step, needs_proof: bool) -> Answer {
+        if needs_proof && let Err(interrupted) = self.await_metadata().await {
+            self.disconnect();
+            if let Interrupted::Failed(failure @ (Failure::Lagging | Failure::Throttled)) =
+                interrupted
+            {
+                return Answer::failed(failure);
+            }
+        }
+        self.perform(step).await
+    }
+
+    async fn send_all(&mut self, step: &Step) -> Outcome {
         let version = step.version.unwrap_or(0);
-        let outcome = match &step.op {
+        match &step.op {
             Op::CreateTopic(op) => self.create_topic(op, version).await,
             Op::DescribeTopic(op) => self.describe_topic(&op.topic, version, false).await,
             Op::AddPartitions(op) => self.add_partitions(op, version).await,
@@ -188,6 +281,7 @@ impl<'c> Client<'c> {
             Op::DescribeSetting(op) => self.describe_setting(op, version).await,
             Op::Produce(op) => self.produce(op, version).await,
             Op::Fetch(op) => self.fetch(op, version).await,
+            Op::LongPoll(op) => self.long_poll(op, version).await,
             Op::ListOffsets(op) => self.list_offsets(op, version).await,
             Op::DeleteRecords(op) => self.delete_records(op, version).await,
             Op::InitProducer(op) => self.init_producer(op, version).await,
@@ -203,39 +297,27 @@ impl<'c> Client<'c> {
                 Ok(Answer::default())
             }
             Op::Restart(_) => {
-                self.connections.clear();
+                self.disconnect();
                 self.forget_routes();
                 Ok(Answer::default())
             }
-        };
-        match outcome {
-            Ok(answer) => answer,
-            Err(Interrupted::Refused(code)) => ended(code),
-            Err(Interrupted::Failed(failure)) => {
-                // A response may still be on its way.
-                self.connections.clear();
-                Answer { failure: Some(failure), ..Answer::default() }
-            }
         }
     }
 
-    /// Whether the brokers are shown to lag behind the changes of topics.
-    pub(crate) async fn is_lagging(&mut self) -> bool {
-        let outcome = self.await_metadata().await;
-        if outcome.is_err() {
-            self.connections.clear();
-        }
-        matches!(outcome, Err(Interrupted::Failed(Failure::Lagging)))
-    }
-
-    /// Has the next requests ask again who leads and who coordinates.
-    pub(crate) fn forget_routes(&mut self) {
-        self.routes.values_mut().for_each(|route| route.is_stale = true);
-        self.coordinators.clear();
+    /// Drops its connections, on which a response may still be on its way.
+    pub(crate) fn disconnect(&mut self) {
+        self.connections.clear();
+        self.sessions.clear();
     }
 
     /// Removes what the sequence has left. A failure here says nothing that a step could not show.
     pub(crate) async fn clean_up(mut self) {
+        // What it leaves would cost the cluster more than these few requests.
+        if self.muted.values().any(|until| *until > Instant::now() + self.timeout) {
+            self.muted.clear();
+            self.connections.clear();
+        }
+        let _ = self.close_sessions().await;
         let _ = self.abort_transactions().await;
         let _ = self.remove_groups().await;
         for topic in std::mem::take(&mut self.topics) {
@@ -249,20 +331,6 @@ impl<'c> Client<'c> {
 
     fn topic_name(&self, topic: &str) -> TopicName {
         TopicName(self.name(topic))
-    }
-
-    fn topic_id(&self, topic: &str) -> Uuid {
-        self.routes.get(topic).map(|route| route.id).unwrap_or_default()
-    }
-
-    /// The addresses of all brokers. The proxy is bypassed, since it withholds versions.
-    fn brokers(&self) -> Vec<String> {
-        let driver = self.cluster.driver();
-        driver.nodes().into_iter().filter_map(|node| driver.direct_address(node)).collect()
-    }
-
-    fn any_broker(&self) -> String {
-        self.brokers().into_iter().next().unwrap_or_default()
     }
 
     async fn connection(&mut self, address: &str) -> Outcome<&mut Connection> {
@@ -289,90 +357,76 @@ impl<'c> Client<'c> {
     }
 
     /// Sends a request, and checks its response against the protocol.
-    async fn ask<Q: Request>(
+    async fn ask<Q: Api>(
         &mut self,
         address: &str,
         request: &Q,
         version: i16,
-    ) -> Outcome<Q::Response> {
-        let deadline = Instant::now() + self.timeout;
-        let connection = self.connection(address).await?;
-        let exchange = connection.exchange(request, version, deadline).await?;
-        // The model judges a missing offset, and says more about it.
-        let mut found = ResponseChecker::default().check(&exchange).into_iter();
-        match found.find(|one| !one.defect.is_harmless() && one.defect != Defect::MissingOffset) {
-            Some(one) => {
-                Err(Interrupted::Failed(Failure::Invalid(format!("the response {}", one.detail))))
-            }
-            None => Ok(connection.decode::<Q>(exchange.response, version)?),
-        }
+    ) -> Outcome<Checked<Q::Response>> {
+        self.send(address, request, version).await?;
+        self.receive(address, request, version).await
     }
 
-    async fn metadata(
+    /// The same in the newest version that the broker has.
+    async fn ask_in_newest<Q: Api>(
         &mut self,
         address: &str,
-        topic: &str,
+        request: &Q,
+    ) -> Outcome<Checked<Q::Response>> {
+        let version = self.version_of::<Q>(address, i16::MAX).await?;
+        self.ask(address, request, version).await
+    }
+
+    async fn send<Q: Api>(&mut self, address: &str, request: &Q, version: i16) -> Outcome<()> {
+        if let Some(&until) = self.muted.get(address) {
+            tokio::time::sleep_until(until.min(Instant::now() + self.timeout)).await;
+            if Instant::now() < until {
+                return Err(Failure::Throttled.into());
+            }
+            self.muted.remove(address);
+        }
+        self.sent.push((Q::KEY, version));
+        let deadline = Instant::now() + self.timeout;
+        Ok(self.connection(address).await?.send(request, version, deadline).await?)
+    }
+
+    async fn receive<Q: Api>(
+        &mut self,
+        address: &str,
+        request: &Q,
         version: i16,
-        may_create: bool,
-    ) -> Outcome<MetadataResponse> {
-        let wanted = MetadataRequestTopic::default().with_name(Some(self.topic_name(topic)));
-        let request = MetadataRequest::default().with_topics(Some(vec![wanted]));
-        self.ask(
-            address,
-            &request.with_allow_auto_topic_creation(may_create || version < 4),
-            version,
+    ) -> Outcome<Checked<Q::Response>> {
+        let connection = self.connections.get_mut(address).ok_or(Failure::Closed)?;
+        let checked = connection
+            .checked_response((request, version), &self.topic_ids, Instant::now() + self.timeout)
+            .await?;
+        if let Ok(ms @ 1..) = u64::try_from(checked.response.throttle_time_ms) {
+            self.muted.insert(address.to_owned(), Instant::now() + Duration::from_millis(ms));
+            self.was_throttled = true;
+        }
+        // The model judges a missing offset, and says more about it.
+        match checked
+            .defects
+            .iter()
+            .find(|one| !one.defect.is_harmless() && one.defect != Defect::MissingOffset)
+        {
+            Some(one) => Err(invalid(&format!("the response {}", one.detail))),
+            None => Ok(checked),
+        }
+    }
+
+    /// The result that a response has to have for a partition.
+    fn result_for<'r>(
+        &self,
+        response: &'r Response,
+        place: &Place,
+    ) -> Outcome<&'r PartitionResult> {
+        succeeded(response.error_code)?;
+        // A broker that gives topics no id gets the nil id, which has no name.
+        result(
+            response
+                .result(&self.name(&place.topic), place.partition)
+                .or_else(|| response.result("", place.partition)),
         )
-        .await
-    }
-
-    /// Asks a broker where a topic is, and returns how many of its partitions have a leader. A topic that is gone keeps its last route.
-    async fn locate(&mut self, address: &str, topic: &str) -> Outcome<usize> {
-        let version = self.version_of::<MetadataRequest>(address, 12).await?;
-        let response = self.metadata(address, topic, version, false).await?;
-        let Some(found) = response.topics.first().filter(|one| one.error_code == 0) else {
-            return Ok(0);
-        };
-        let leader = |partition: &metadata_response::MetadataResponsePartition| {
-            let broker = response.brokers.iter().find(|one| one.node_id == partition.leader_id)?;
-            Some((partition.partition_index, format!("{}:{}", broker.host, broker.port)))
-        };
-        let leaders = BTreeMap::from_iter(found.partitions.iter().filter_map(leader));
-        let count = leaders.len();
-        self.routes
-            .insert(topic.to_owned(), Route { id: found.topic_id, leaders, is_stale: false });
-        Ok(count)
-    }
-
-    async fn leader(&mut self, place: &Place) -> Outcome<String> {
-        let may_exist = self.topics.contains(&place.topic);
-        if may_exist && self.routes.get(&place.topic).is_none_or(|route| route.is_stale) {
-            self.locate(&self.any_broker(), &place.topic).await?;
-        }
-        let leader =
-            self.routes.get(&place.topic).and_then(|route| route.leaders.get(&place.partition));
-        Ok(leader.cloned().unwrap_or_else(|| self.any_broker()))
-    }
-
-    /// The coordinator of a group, or of a transactional id.
-    async fn coordinator(&mut self, own: &str, is_transactional: bool) -> Outcome<String> {
-        if let Some(address) = self.coordinators.get(own) {
-            return Ok(address.clone());
-        }
-        let (address, key) = (self.any_broker(), self.name(own));
-        let version = self.version_of::<FindCoordinatorRequest>(&address, i16::MAX).await?;
-        let request = FindCoordinatorRequest::default().with_key_type(is_transactional.into());
-        let request = if version < 4 {
-            request.with_key(key)
-        } else {
-            request.with_coordinator_keys(vec![key])
-        };
-        let response = self.ask(&address, &request, version).await?;
-        let (code, host, port) = match response.coordinators.first() {
-            Some(one) => (one.error_code, &one.host, one.port),
-            None => (response.error_code, &response.host, response.port),
-        };
-        succeeded(code)?;
-        self.coordinators.insert(own.to_owned(), format!("{host}:{port}"));
-        Ok(format!("{host}:{port}"))
     }
 }

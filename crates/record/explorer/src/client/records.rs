@@ -4,7 +4,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::fetch_response::AbortedTransaction;
 use kafka_protocol::protocol::StrBytes;
 use kafka_protocol::records::{Compression, RecordBatchEncoder, RecordEncodeOptions};
-use perjury_sequences::operations::{Batch, Codec};
+use perjury_sequences::operations::{Batch, Codec, Flaw, Produce};
 use perjury_sequences::{Content, StoredRecord};
 use perjury_wire::records::{Batches, Record, TimestampType};
 
@@ -37,12 +37,7 @@ fn to_text(bytes: &Bytes) -> String {
     if dots == 0 { start } else { format!("{start}+{dots}") }
 }
 
-pub(super) fn encode(
-    batch: &Batch,
-    codec: Option<Codec>,
-    writer: Writer,
-    origin_ms: i64,
-) -> Option<Bytes> {
+pub(super) fn encode(op: &Produce, batch: &Batch, writer: Writer, origin_ms: i64) -> Option<Bytes> {
     let base_sequence = if writer.id < 0 { -1 } else { batch.sequence };
     let records = (0..).zip(&batch.records).map(|(delta, one): (i32, _)| {
         let header = |(name, value): &(String, Option<String>)| {
@@ -64,7 +59,7 @@ pub(super) fn encode(
             headers: one.content.headers.iter().map(header).collect(),
         }
     });
-    let compression = match codec {
+    let compression = match op.codec {
         None => Compression::None,
         Some(Codec::Gzip) => Compression::Gzip,
         Some(Codec::Snappy) => Compression::Snappy,
@@ -85,7 +80,23 @@ pub(super) fn encode(
         Some(compress),
     )
     .ok()?;
+    op.flaw.inspect(|flaw| damage(&mut bytes, *flaw));
     Some(bytes.freeze())
+}
+
+/// Gives a batch a flaw. Only that of the checksum leaves the checksum wrong.
+fn damage(batch: &mut [u8], flaw: Flaw) {
+    /// The last bytes of these fields (Kafka's documentation, message format).
+    const CHECKSUM: usize = 20;
+    const ATTRIBUTES: usize = 22;
+    const COUNT: usize = 60;
+    match flaw {
+        Flaw::Control => batch[ATTRIBUTES] |= 0x20,
+        Flaw::Count => batch[COUNT] += 1,
+        Flaw::Checksum | Flaw::Acks | Flaw::Partition => {}
+    }
+    let checksum = crc32c::crc32c(&batch[CHECKSUM + 1..]) ^ u32::from(flaw == Flaw::Checksum);
+    batch[CHECKSUM - 3..=CHECKSUM].copy_from_slice(&checksum.to_be_bytes());
 }
 
 /// The records from this offset on that a consumer returns, given the aborted transactions that their response lists.

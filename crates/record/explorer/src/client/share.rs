@@ -12,8 +12,8 @@ use kafka_protocol::messages::share_fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::StrBytes;
 use perjury_cluster::probe::SettingsOf;
-use perjury_sequences::Answer;
 use perjury_sequences::operations::ShareFetch;
+use perjury_sequences::{Answer, Failure};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -69,6 +69,10 @@ impl Client<'_> {
             self.version_of::<ShareGroupHeartbeatRequest>(&coordinator, i16::MAX).await?;
         self.await_assignment(op, &member, &coordinator, heartbeats).await?;
         let mut answer = self.acquire(op, &mut member).await?;
+        // Its locks may have expired meanwhile, and a quota may be why it lacks records.
+        if self.was_throttled {
+            return Err(Failure::Throttled.into());
+        }
         let acknowledged = ended(self.acknowledge_and_close(op, &member).await?);
         answer.error = answer.error.or(acknowledged.error);
         self.ask(&coordinator, &member.heartbeat(LAST_EPOCH), heartbeats).await?;
@@ -86,12 +90,12 @@ impl Client<'_> {
             .with_resource_name(self.name(group))
             .with_configs(vec![setting]);
         let (address, request) = (
-            self.any_broker(),
+            self.controller().await?,
             IncrementalAlterConfigsRequest::default().with_resources(vec![resource]),
         );
-        let version = self.version_of::<IncrementalAlterConfigsRequest>(&address, i16::MAX).await?;
         succeeded(
-            result(self.ask(&address, &request, version).await?.responses.first())?.error_code,
+            result(self.ask_in_newest(&address, &request).await?.body.responses.first())?
+                .error_code,
         )
     }
 
@@ -124,7 +128,7 @@ impl Client<'_> {
             member.heartbeat(0).with_subscribed_topic_names(topics),
         );
         loop {
-            let response = self.ask(coordinator, &request, version).await?;
+            let response = self.ask(coordinator, &request, version).await?.body;
             succeeded(response.error_code)?;
             let mut assigned = response.assignment.iter().flat_map(|all| &all.topic_partitions);
             if assigned
@@ -157,15 +161,16 @@ impl Client<'_> {
         loop {
             let has_all =
                 op.due.iter().all(|offset| answer.records.iter().any(|one| one.offset == *offset));
-            let response = self.ask(&member.leader, &request, member.version).await?;
+            let response = self.ask(&member.leader, &request, member.version).await?.body;
             let found = response
                 .responses
                 .into_iter()
+                .filter(|topic| topic.topic_id == self.topic_id(&op.place.topic))
                 .flat_map(|topic| topic.partitions)
-                .next()
+                .find(|one| one.partition_index == op.place.partition)
                 .unwrap_or_default();
             answer.error = ended(response.error_code).error.or(ended(found.error_code).error);
-            let batches = decoded(found.records)?;
+            let batches = decoded(found.records.unwrap_or_default())?;
             let ranges = Vec::from_iter(
                 found.acquired_records.iter().map(|one| one.first_offset..=one.last_offset),
             );
@@ -207,10 +212,6 @@ impl Client<'_> {
             .with_topics(Vec::from_iter((!member.acquired.is_empty()).then_some(topic)));
         let version =
             self.version_of::<ShareAcknowledgeRequest>(&member.leader, member.version).await?;
-        let response = self.ask(&member.leader, &request, version).await?;
-        let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
-        let mut codes =
-            [response.error_code].into_iter().chain(partitions.map(|one| one.error_code));
-        Ok(codes.find(|code| *code != 0).unwrap_or(0))
+        Ok(self.ask(&member.leader, &request, version).await?.response.first_error())
     }
 }

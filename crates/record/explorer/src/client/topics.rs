@@ -1,6 +1,8 @@
 //! The requests about topics and their settings.
 
-use super::{Client, Interrupted, Outcome, PAUSE, TIMEOUT_MS, ended, result, succeeded};
+use super::routes::METADATA_VERSION;
+use super::{Client, Outcome, PAUSE, TIMEOUT_MS, ended, invalid, result, succeeded};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
@@ -17,11 +19,17 @@ use perjury_sequences::{Answer, Failure, Place};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
+use uuid::Uuid;
 
 const TOPIC_RESOURCE: i8 = 2;
 
 fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
+}
+
+/// An answer with this error code, or else with the id of a topic if the response has one.
+fn identified(code: i16, id: Uuid) -> Answer {
+    Answer { topic_id: (code == 0 && !id.is_nil()).then(|| id.simple().to_string()), ..ended(code) }
 }
 
 /// The creation of a topic with one partition and no settings.
@@ -45,28 +53,42 @@ impl Client<'_> {
             self.settle(&op.topic, 1).await?;
             return self.describe_topic(&op.topic, version, true).await;
         }
-        let code = self.ask_to_create(op, version).await?;
-        if code == 0 && !op.validate_only {
+        let answer = self.ask_to_create(op, version).await?;
+        if answer.error.is_none() && !op.validate_only {
             self.settle(&op.topic, op.partitions).await?;
         }
-        Ok(ended(code))
+        Ok(answer)
     }
 
-    async fn ask_to_create(&mut self, op: &CreateTopic, version: i16) -> Outcome<i16> {
+    async fn ask_to_create(&mut self, op: &CreateTopic, version: i16) -> Outcome {
         let config = |(name, value): (&String, &String)| {
             CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
         };
         let topic = CreatableTopic::default()
             .with_name(self.topic_name(&op.topic))
             .with_num_partitions(op.partitions.try_into().unwrap_or(1))
-            .with_replication_factor(self.replication_factor)
+            .with_replication_factor(self.settings.replication_factor)
             .with_configs(op.settings.iter().map(config).collect());
         let request = CreateTopicsRequest::default()
             .with_topics(vec![topic])
             .with_timeout_ms(TIMEOUT_MS)
             .with_validate_only(op.validate_only);
-        Ok(result(self.ask(&self.any_broker(), &request, version).await?.topics.first())?
-            .error_code)
+        let response = self.administer(&request, version).await?;
+        let found =
+            result(response.topics.iter().find(|one| one.name == self.topic_name(&op.topic)))?;
+        let partitions = (found.error_code == 0 && found.num_partitions != -1)
+            .then_some(found.num_partitions.into());
+        Ok(Answer { partitions, ..identified(found.error_code, found.topic_id) })
+    }
+
+    /// Sends a request to the controller.
+    pub(super) async fn administer<Q: perjury_wire::Api>(
+        &mut self,
+        request: &Q,
+        version: i16,
+    ) -> Outcome<Q::Response> {
+        let controller = self.controller().await?;
+        Ok(self.ask(&controller, request, version).await?.body)
     }
 
     pub(super) async fn describe_topic(
@@ -76,9 +98,30 @@ impl Client<'_> {
         may_create: bool,
     ) -> Outcome {
         let response = self.metadata(&self.any_broker(), topic, version, may_create).await?;
-        let found = result(response.topics.first())?;
+        succeeded(response.error_code)?;
+        let found =
+            result(response.topics.iter().find(|one| one.name == Some(self.topic_name(topic))))?;
         succeeded(found.error_code)?;
-        Ok(Answer { partitions: found.partitions.len().try_into().ok(), ..Answer::default() })
+        let mut numbers = Vec::from_iter(found.partitions.iter().map(|one| one.partition_index));
+        numbers.sort_unstable();
+        if found.is_internal || !numbers.iter().zip(0..).all(|(number, due)| *number == due) {
+            return Err(invalid(
+                "the response calls the topic internal, or does not number its partitions from 0 on",
+            ));
+        }
+        for partition in &found.partitions {
+            succeeded(partition.error_code)?;
+            let mut named =
+                partition.isr_nodes.iter().chain([&partition.leader_id]).filter(|node| node.0 >= 0);
+            if !named.all(|node| partition.replica_nodes.contains(node)) {
+                return Err(invalid(
+                    "the response names a leader or an in-sync replica that is no replica",
+                ));
+            } else if response.brokers.iter().all(|one| one.node_id != partition.leader_id) {
+                succeeded(ResponseError::LeaderNotAvailable.code())?;
+            }
+        }
+        Ok(Answer { partitions: numbers.len().try_into().ok(), ..identified(0, found.topic_id) })
     }
 
     pub(super) async fn add_partitions(&mut self, op: &AddPartitions, version: i16) -> Outcome {
@@ -90,8 +133,10 @@ impl Client<'_> {
             .with_topics(vec![topic])
             .with_timeout_ms(TIMEOUT_MS)
             .with_validate_only(op.validate_only);
-        let code = result(self.ask(&self.any_broker(), &request, version).await?.results.first())?
-            .error_code;
+        let response = self.administer(&request, version).await?;
+        let code =
+            result(response.results.iter().find(|one| one.name == self.topic_name(&op.topic)))?
+                .error_code;
         if code == 0 && !op.validate_only {
             self.settle(&op.topic, op.count).await?;
         }
@@ -99,26 +144,32 @@ impl Client<'_> {
     }
 
     pub(super) async fn delete_topic(&mut self, topic: &str, version: i16) -> Outcome {
-        succeeded(self.ask_to_delete(topic, version).await?)?;
-        self.topics.retain(|other| other != topic);
-        self.settle(topic, 0).await?;
-        Ok(Answer::default())
+        // A session would still have the topic.
+        self.close_sessions().await?;
+        let answer = self.ask_to_delete(topic, version).await?;
+        if answer.error.is_none() {
+            self.topics.retain(|other| other != topic);
+            self.settle(topic, 0).await?;
+        }
+        Ok(answer)
     }
 
-    pub(super) async fn remove_topic(&mut self, topic: &str) -> Outcome<i16> {
+    pub(super) async fn remove_topic(&mut self, topic: &str) -> Outcome {
         let version = self.version_of::<DeleteTopicsRequest>(&self.any_broker(), 3).await?;
         self.ask_to_delete(topic, version).await
     }
 
-    async fn ask_to_delete(&mut self, topic: &str, version: i16) -> Outcome<i16> {
+    async fn ask_to_delete(&mut self, topic: &str, version: i16) -> Outcome {
         let (request, name) =
             (DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS), self.topic_name(topic));
         let request = match version {
             ..6 => request.with_topic_names(vec![name]),
             _ => request.with_topics(vec![DeleteTopicState::default().with_name(Some(name))]),
         };
-        Ok(result(self.ask(&self.any_broker(), &request, version).await?.responses.first())?
-            .error_code)
+        let response = self.administer(&request, version).await?;
+        let found =
+            result(response.responses.iter().find(|one| one.name == Some(self.topic_name(topic))))?;
+        Ok(identified(found.error_code, found.topic_id))
     }
 
     /// Waits until every broker knows at least so many partitions of a topic and their leaders answer, or until all know that it is gone.
@@ -141,9 +192,10 @@ impl Client<'_> {
         self.topics.push(name.clone());
         let version = self.version_of::<CreateTopicsRequest>(&self.any_broker(), i16::MAX).await?;
         // A broker that refuses the topic is not slow.
-        let is_created = self.ask_to_create(&creation(name.clone()), version).await? == 0;
+        let is_created =
+            self.ask_to_create(&creation(name.clone()), version).await?.error.is_none();
         match is_created && !self.settles_in_time(&name, 1).await? {
-            true => Err(Interrupted::Failed(Failure::Lagging)),
+            true => Err(Failure::Lagging.into()),
             false => Ok(()),
         }
     }
@@ -178,8 +230,9 @@ impl Client<'_> {
                 target: Target::End,
             };
             let version = self.version_of::<ListOffsetsRequest>(&self.any_broker(), 7).await?;
-            if self.list_offsets(&lookup, version).await?.error.is_some() {
-                return Ok(false);
+            match self.list_offsets(&lookup, version).await {
+                Err(super::Interrupted::Refused(_)) => return Ok(false),
+                other => drop(other?),
             }
         }
         Ok(true)
@@ -187,10 +240,12 @@ impl Client<'_> {
 
     /// Whether a broker has a topic among all its topics. Some brokers create any topic that a request names.
     async fn is_listed(&mut self, address: &str, topic: &str) -> Outcome<bool> {
-        let (version, name) =
-            (self.version_of::<MetadataRequest>(address, 12).await?, self.topic_name(topic));
+        let (version, name) = (
+            self.version_of::<MetadataRequest>(address, METADATA_VERSION).await?,
+            self.topic_name(topic),
+        );
         let response =
-            self.ask(address, &MetadataRequest::default().with_topics(None), version).await?;
+            self.ask(address, &MetadataRequest::default().with_topics(None), version).await?.body;
         Ok(response.topics.iter().any(|one| one.name.as_ref() == Some(&name)))
     }
 
@@ -204,9 +259,14 @@ impl Client<'_> {
             .with_resource_name(self.name(&op.topic))
             .with_configs(vec![config]);
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+        let response = self.administer(&request, version).await?;
+        let is_own =
+            |kind: i8, name: &StrBytes| kind == TOPIC_RESOURCE && *name == self.name(&op.topic);
         succeeded(
-            result(self.ask(&self.any_broker(), &request, version).await?.responses.first())?
-                .error_code,
+            result(
+                response.responses.iter().find(|one| is_own(one.resource_type, &one.resource_name)),
+            )?
+            .error_code,
         )?;
         // The broker applies it a little later, and the next step is to meet it.
         tokio::time::sleep(PAUSE).await;
@@ -237,8 +297,12 @@ impl Client<'_> {
             .with_resource_name(self.name(topic))
             .with_configuration_keys(None);
         let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-        let response = self.ask(&self.any_broker(), &request, version).await?;
-        let found = result(response.results.first())?;
+        let response = self.ask(&self.any_broker(), &request, version).await?.body;
+        let is_own =
+            |kind: i8, name: &StrBytes| kind == TOPIC_RESOURCE && *name == self.name(topic);
+        let found = result(
+            response.results.iter().find(|one| is_own(one.resource_type, &one.resource_name)),
+        )?;
         succeeded(found.error_code)?;
         let public = found.configs.iter().filter(|one| !one.is_sensitive);
         Ok(public

@@ -1,7 +1,7 @@
 //! The requests about producer ids and transactions.
 
 use super::records::Writer;
-use super::{Client, Interrupted, Outcome, ended, result, succeeded};
+use super::{Client, Outcome, ended, succeeded};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
@@ -12,8 +12,6 @@ use perjury_sequences::operations::{Attempt, CommitOffset, EndTransaction, InitP
 use perjury_sequences::{Answer, Failure, Place};
 use std::collections::BTreeSet;
 
-/// A transaction must outlast its sequence, which may wait for a restart.
-const TRANSACTION_TIMEOUT_MS: i32 = 300_000;
 /// Later versions of AddPartitionsToTxn are for brokers.
 const ADD_PARTITIONS_OF_CLIENTS: i16 = 3;
 
@@ -40,22 +38,20 @@ impl Client<'_> {
             .producers
             .get_mut(name)
             .and_then(|one| if is_fenced { one.fenced.as_mut() } else { Some(&mut one.present) });
-        found.ok_or_else(|| {
-            Interrupted::Failed(Failure::NotSent(format!("producer {name} has no id")))
-        })
+        Ok(found.ok_or_else(|| Failure::NotSent(format!("producer {name} has no id")))?)
     }
 
     pub(super) async fn init_producer(&mut self, op: &InitProducer, version: i16) -> Outcome {
         let address = if op.transactional {
             self.coordinator(&op.producer, true).await?
         } else {
-            self.any_broker()
+            self.controller().await?
         };
         let id = op.transactional.then(|| TransactionalId(self.name(&op.producer)));
         let request = InitProducerIdRequest::default()
             .with_transactional_id(id)
-            .with_transaction_timeout_ms(TRANSACTION_TIMEOUT_MS);
-        let response = self.ask(&address, &request, version).await?;
+            .with_transaction_timeout_ms(self.settings.transaction_timeout_ms);
+        let response = self.ask(&address, &request, version).await?.body;
         succeeded(response.error_code)?;
         let writer = Writer {
             id: response.producer_id.0,
@@ -70,7 +66,7 @@ impl Client<'_> {
         };
         let fenced = self.producers.remove(&op.producer).map(|earlier| earlier.present);
         self.producers.insert(op.producer.clone(), Instances { present, fenced });
-        Ok(Answer::default())
+        Ok(Answer { producer: Some([writer.id, writer.epoch.into()]), ..Answer::default() })
     }
 
     /// Who writes the batches of a step. Their partitions are in its transaction afterwards.
@@ -100,11 +96,8 @@ impl Client<'_> {
             let version = self
                 .version_of::<AddPartitionsToTxnRequest>(&address, ADD_PARTITIONS_OF_CLIENTS)
                 .await?;
-            let topics = self.ask(&address, &request, version).await?.results_by_topic_v3_and_below;
-            succeeded(
-                result(topics.iter().flat_map(|one| &one.results_by_partition).next())?
-                    .partition_error_code,
-            )?;
+            let response = self.ask(&address, &request, version).await?.response;
+            succeeded(self.result_for(&response, place)?.error_code)?;
             self.instance(name, is_fenced)?.added.insert(place.clone());
         }
         Ok(writer)
@@ -118,16 +111,22 @@ impl Client<'_> {
             .with_producer_epoch(writer.epoch)
             .with_committed(op.commit);
         let address = self.coordinator(&op.producer, true).await?;
-        let response = self.ask(&address, &request, version).await?;
-        if response.error_code == 0 && !op.fenced {
-            let instance = self.instance(&op.producer, false)?;
-            (instance.added, instance.may_be_in_transaction) = Default::default();
-            if response.producer_id.0 >= 0 {
-                instance.writer =
-                    Writer { id: response.producer_id.0, epoch: response.producer_epoch, ..writer };
-            }
+        let response = self.ask(&address, &request, version).await?.body;
+        if response.error_code != 0 || op.fenced {
+            return Ok(ended(response.error_code));
         }
-        Ok(ended(response.error_code))
+        let instance = self.instance(&op.producer, false)?;
+        (instance.added, instance.may_be_in_transaction) = Default::default();
+        // Only the new protocol begins an epoch with each transaction.
+        if instance.adds {
+            return Ok(Answer::default());
+        }
+        instance.writer =
+            Writer { id: response.producer_id.0, epoch: response.producer_epoch, ..writer };
+        Ok(Answer {
+            producer: Some([response.producer_id.0, response.producer_epoch.into()]),
+            ..Answer::default()
+        })
     }
 
     pub(super) async fn commit_in_transaction(
@@ -148,19 +147,18 @@ impl Client<'_> {
                 .with_producer_epoch(epoch)
                 .with_group_id(group.clone());
             let address = self.coordinator(producer, true).await?;
-            let version = self.version_of::<AddOffsetsToTxnRequest>(&address, i16::MAX).await?;
-            succeeded(self.ask(&address, &request, version).await?.error_code)?;
+            succeeded(self.ask_in_newest(&address, &request).await?.response.error_code)?;
         }
         let partition = TxnOffsetCommitRequestPartition::default()
             .with_partition_index(op.place.partition)
             .with_committed_offset(op.offset)
+            .with_committed_leader_epoch(op.leader_epoch.unwrap_or(-1))
             .with_committed_metadata(Some(StrBytes::from_string(op.metadata.clone())));
-        let topic = TxnOffsetCommitRequestTopic::default().with_partitions(vec![partition]);
-        let topic = if version < 6 {
-            topic.with_name(self.topic_name(&op.place.topic))
-        } else {
-            topic.with_topic_id(self.topic_id(&op.place.topic))
-        };
+        let (name, topic_id) = self.name_or_id(&op.place.topic, version >= 6);
+        let topic = TxnOffsetCommitRequestTopic::default()
+            .with_name(name)
+            .with_topic_id(topic_id)
+            .with_partitions(vec![partition]);
         let request = TxnOffsetCommitRequest::default()
             .with_transactional_id(transaction)
             .with_group_id(group)
@@ -168,8 +166,8 @@ impl Client<'_> {
             .with_producer_epoch(epoch)
             .with_topics(vec![topic]);
         let address = self.coordinator(&op.group, false).await?;
-        let response = self.ask(&address, &request, version).await?;
-        Ok(ended(result(response.topics.iter().flat_map(|one| &one.partitions).next())?.error_code))
+        let response = self.ask(&address, &request, version).await?.response;
+        Ok(ended(self.result_for(&response, &op.place)?.error_code))
     }
 
     pub(super) async fn abort_transactions(&mut self) -> Outcome<()> {

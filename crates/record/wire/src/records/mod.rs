@@ -3,6 +3,7 @@
 mod codec;
 mod header;
 
+pub use crate::batches::headers;
 pub use codec::{compressed, expanded};
 pub use header::Header;
 pub use kafka_protocol::records::{Record, TimestampType};

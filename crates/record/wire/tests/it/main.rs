@@ -13,7 +13,34 @@ use kafka_protocol::records::{
     Compression, Record, RecordBatchEncoder, RecordEncodeOptions, TimestampType,
 };
 use perjury_history::responses::Defect;
-use perjury_wire::{Demand, Exchange, ResponseChecker};
+use perjury_history::responses::InvalidResponse;
+use perjury_wire::{Demand, Response, ResponseChecker, TopicIds, Uuid};
+
+/// A request and its response, each without the length of its frame.
+#[derive(Clone)]
+struct Exchange {
+    request: Bytes,
+    response: Bytes,
+}
+
+fn checked_with(
+    checker: &ResponseChecker,
+    exchange: &Exchange,
+    ids: &TopicIds,
+) -> Vec<InvalidResponse> {
+    let request = &perjury_wire::Request::read(exchange.request.clone(), ids).unwrap();
+    let response = Response::read(request, exchange.response.clone(), ids).unwrap();
+    checker.check(perjury_wire::Exchange {
+        broker: 1,
+        time: 0,
+        request,
+        response: response.as_ref(),
+    })
+}
+
+fn checked(checker: &ResponseChecker, exchange: &Exchange) -> Vec<InvalidResponse> {
+    checked_with(checker, exchange, &TopicIds::default())
+}
 
 fn topic() -> TopicName {
     TopicName("t".into())
@@ -27,11 +54,11 @@ fn exchange<Q: Request>(version: i16, request: &Q, response: &Q::Response) -> Ex
     request.encode(&mut asked, version).unwrap();
     ResponseHeader::default().encode(&mut answered, Q::Response::header_version(version)).unwrap();
     response.encode(&mut answered, version).unwrap();
-    Exchange { broker: 1, time: 0, request: asked.freeze(), response: answered.freeze() }
+    Exchange { request: asked.freeze(), response: answered.freeze() }
 }
 
 fn defects(checker: &ResponseChecker, exchange: &Exchange) -> Vec<Defect> {
-    checker.check(exchange).into_iter().map(|one| one.defect).collect()
+    checked(checker, exchange).into_iter().map(|one| one.defect).collect()
 }
 
 fn alone(exchange: &Exchange) -> Vec<Defect> {
@@ -97,7 +124,7 @@ fn a_response_has_to_decode_in_its_own_version() {
     );
     // One tagged field with tag 0, which exists from version 10 on.
     let tagged = [&correct.response[..correct.response.len() - 1], &[1, 0, 1, 1]].concat();
-    let found = ResponseChecker::default().check(&with(tagged.into()));
+    let found = checked(&ResponseChecker::default(), &with(tagged.into()));
     let sentence = found[0].to_string();
     assert!(
         sentence.starts_with("the Produce v9 response of broker 1 does not decode"),
@@ -119,14 +146,17 @@ fn only_a_retry_may_be_acknowledged_at_offsets_that_are_taken() {
     for (producer_id, offset) in [(7, 2), (8, 0), (7, 2), (-1, 4)] {
         assert_eq!(defects(&checker, &produced(producer_id, at(offset))), []);
     }
-    let found = checker.check(&produced(-1, at(5)));
+    let found = checked(&checker, &produced(-1, at(5)));
     assert_eq!(
         (found[0].defect, &found[0].offsets[..]),
         (Defect::OverlappingOffsets, &[[4, 6]][..])
     );
     assert_eq!(defects(&checker, &produced(9, at(0))), [Defect::OverlappingOffsets]);
     assert_eq!(defects(&checker, &produced(10, at(2))), [], "the log was cut once");
-    checker.check(&exchange(3, &DeleteTopicsRequest::default(), &DeleteTopicsResponse::default()));
+    checked(
+        &checker,
+        &exchange(3, &DeleteTopicsRequest::default(), &DeleteTopicsResponse::default()),
+    );
     assert_eq!(defects(&checker, &produced(11, at(0))), []);
 }
 
@@ -161,7 +191,7 @@ fn an_offset_fetch_response_without_an_error_has_every_partition() {
 fn responses_without_progress_are_counted_until_one_serves_the_demand() {
     let checker = ResponseChecker::default();
     let after = |exchange: Exchange, demand: &Demand| {
-        checker.check(&exchange);
+        checked(&checker, &exchange);
         checker.unserved(demand).map(|one| (one.responses, one.last_error))
     };
     let (write, refusal) = (Demand::Write { key: "t-0".into() }, at(-1).with_error_code(6));
@@ -172,4 +202,43 @@ fn responses_without_progress_are_counted_until_one_serves_the_demand() {
     let read = Demand::Read { key: "t-0".into(), offset: 0 };
     assert_eq!(after(fetched(Vec::new()), &read), Some((1, None)));
     assert_eq!(after(fetched(batch(0, -1)), &read), None);
+}
+
+#[test]
+fn a_topic_id_gets_the_name_that_metadata_has_given_it() {
+    let (checker, ids, id) = (ResponseChecker::default(), TopicIds::default(), Uuid::from_u128(7));
+    let asked =
+        FetchTopic::default().with_topic_id(id).with_partitions(vec![FetchPartition::default()]);
+    let fetch =
+        exchange(17, &FetchRequest::default().with_topics(vec![asked]), &FetchResponse::default());
+    let unserved = || {
+        assert_eq!(checked_with(&checker, &fetch, &ids), []);
+        checker.unserved(&Demand::Read { key: "t-0".into(), offset: 0 }).map(|one| one.responses)
+    };
+    assert_eq!(unserved(), None);
+    let named = metadata_response::MetadataResponseTopic::default()
+        .with_name(Some(topic()))
+        .with_topic_id(id);
+    let metadata = exchange(
+        12,
+        &MetadataRequest::default(),
+        &MetadataResponse::default().with_topics(vec![named]),
+    );
+    checked_with(&checker, &metadata, &ids);
+    assert_eq!(unserved(), Some(1));
+}
+
+#[test]
+fn only_a_produce_request_without_acks_has_no_response() {
+    for version in 3..=13 {
+        for acks in [0, 1, -1] {
+            let sent = exchange(
+                version,
+                &ProduceRequest::default().with_acks(acks),
+                &ProduceResponse::default(),
+            );
+            let request = perjury_wire::Request::read(sent.request, &TopicIds::default()).unwrap();
+            assert_eq!(request.has_response(), acks != 0, "version {version}");
+        }
+    }
 }

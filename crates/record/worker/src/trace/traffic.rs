@@ -106,7 +106,11 @@ impl Traffic {
         );
         let mut file = Vec::new();
         let mut excerpt = Capture::new(&mut file, self.origin)?;
-        packets.into_iter().try_for_each(|at| excerpt.add(&self.packets[at]))?;
+        let topics = Vec::from_iter(self.packets.iter().flat_map(|one| one.topics.clone()));
+        for packet in packets.into_iter().map(|at| &self.packets[at]) {
+            let topics = if packet.way == Way::Request { topics.clone() } else { Vec::new() };
+            excerpt.add(&Packet { topics, ..packet.clone() })?;
+        }
         let is_whole =
             !chosen.is_empty() && chosen.iter().all(|one| self.is_own(&self.calls[one.call]));
         Ok((chosen.into_iter().map(|one| one.request).collect(), is_whole.then_some(file)))

@@ -2,13 +2,12 @@
 
 use super::record;
 use crate::recorder::{Recorder, RecorderError};
-use bytes::Bytes;
 use parking_lot::Mutex;
 use perjury_cluster::proxy::wire::{Delivery, Inspector};
 use perjury_history::recovery::{Stall, Task};
 use perjury_history::responses::{Call, Defect, InvalidResponse, Unserved};
 use perjury_history::witness::Testimony;
-use perjury_wire::{Demand, Exchange, ResponseChecker, api_name};
+use perjury_wire::{Demand, Exchange, Request, Response, ResponseChecker, Undecodable, api_name};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -98,10 +97,15 @@ impl Responses {
 }
 
 impl Inspector for Responses {
-    fn inspect(&self, broker: i32, request: Bytes, response: Bytes) -> Delivery {
+    fn inspect(
+        &self,
+        broker: i32,
+        request: &Request,
+        response: Result<&Response, &Undecodable>,
+    ) -> Delivery {
         self.checked.fetch_add(1, Relaxed);
         let found =
-            self.checker.check(&Exchange { broker, time: self.recorder.now(), request, response });
+            self.checker.check(Exchange { broker, time: self.recorder.now(), request, response });
         // Libraries in C read beyond the end of such a response.
         let is_undecodable = found.iter().any(|one| one.defect == Defect::Undecodable);
         found.into_iter().for_each(|one| self.note(one));
