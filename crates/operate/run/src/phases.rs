@@ -364,11 +364,8 @@ async fn work(
     if shared.plan.workload.sends_raw_requests() {
         shared.recorder.record(Draft::note(RunPhase::Main))?;
         let is_shared = plan.cluster.capabilities().takes_addresses && !plan.cluster.own;
-        let options = perjury_explorer::Options {
-            fail_fast: plan.fail_fast,
-            is_shared,
-            kept: &plan.kept_sequences,
-        };
+        let (fail_fast, kept) = (plan.fail_fast, &plan.kept_sequences[..]);
+        let options = perjury_explorer::Options { fail_fast, is_shared, kept };
         let search = Box::pin(perjury_explorer::explore(cluster, shared, current, options, early));
         showing(search, console, || testing(shared)).await?;
         return Ok((FinalPhase { completed: true, reason: None }, stop.early.is_cancelled()));

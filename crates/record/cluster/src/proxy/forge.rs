@@ -79,10 +79,8 @@ pub(super) fn refusal(head: RequestHead, request: &Frame, code: i16) -> Forged {
             )
         }
         Ok(ApiKey::AddPartitionsToTxn) if head.version < 4 => {
-            answer!(partitions_denied(
-                decode_request(request.message(), head.version).map_err(failed)?.1,
-                code
-            ))
+            let (_, body) = decode_request(request.message(), head.version).map_err(failed)?;
+            answer!(partitions_denied(body, code))
         }
         Ok(ApiKey::JoinGroup) => {
             let (_, body) = decode_request::<JoinGroupRequest>(request.message(), head.version)
@@ -97,15 +95,8 @@ pub(super) fn refusal(head: RequestHead, request: &Frame, code: i16) -> Forged {
             answer!(ConsumerGroupHeartbeatResponse::default().with_error_code(code))
         }
         Ok(ApiKey::InitProducerId) => {
-            let (_, body) =
-                decode_request::<InitProducerIdRequest>(request.message(), head.version)
-                    .map_err(failed)?;
-            // A producer without a transactional id has no coordinator, so only a broker that is starting can refuse it.
-            let is_impossible =
-                body.transactional_id.is_none() && code != ResponseError::UnknownServerError.code();
-            let code =
-                if is_impossible { ResponseError::CoordinatorLoadInProgress.code() } else { code };
-            answer!(InitProducerIdResponse::default().with_error_code(code).with_producer_epoch(-1))
+            let (_, body) = decode_request(request.message(), head.version).map_err(failed)?;
+            answer!(producer_id_denied(&body, code))
         }
         Ok(ApiKey::AddOffsetsToTxn) => {
             answer!(AddOffsetsToTxnResponse::default().with_error_code(code))
@@ -113,6 +104,14 @@ pub(super) fn refusal(head: RequestHead, request: &Frame, code: i16) -> Forged {
         Ok(ApiKey::EndTxn) => answer!(EndTxnResponse::default().with_error_code(code)),
         _ => Err(failed(format!("API {} cannot be refused", head.api))),
     }
+}
+
+fn producer_id_denied(request: &InitProducerIdRequest, code: i16) -> InitProducerIdResponse {
+    // A producer without a transactional id has no coordinator, so only a broker that is starting can refuse it.
+    let is_impossible =
+        request.transactional_id.is_none() && code != ResponseError::UnknownServerError.code();
+    let code = if is_impossible { ResponseError::CoordinatorLoadInProgress.code() } else { code };
+    InitProducerIdResponse::default().with_error_code(code).with_producer_epoch(-1)
 }
 
 fn partitions_denied(request: AddPartitionsToTxnRequest, code: i16) -> AddPartitionsToTxnResponse {

@@ -1,4 +1,5 @@
 //! Seeded laws over all real recordings. `PERJURY_SEED` chooses other places, and `PERJURY_DAMAGE_ROUNDS` tries each kind that often.
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 #[expect(dead_code, reason = "only the tests of the command line plant a lost end")]
 mod damage;
