@@ -316,10 +316,10 @@ impl Log {
 
     /// The legal values of the last stable offset.
     pub(crate) fn stable_ends(&self, topic: &Topic) -> RangeInclusive<i64> {
-        let lowest =
-            self.open.values().min().map_or(self.end, |offset| self.lowest_start().max(*offset));
+        // After DeleteRecords within an open batch, Kafka states the first offset of that batch, which is below the start.
+        let lowest = self.open.values().min().copied().unwrap_or(self.end);
         let first_open = self.records.iter().find(|one| matches!(one.state, State::Open(_)));
-        // The last stable offset is never below the start, which retention may move past an open transaction.
+        // Retention may move the start past an open transaction, and with it the last stable offset.
         let first_open = first_open.filter(|_| !topic.may_expire && !self.may_have_aborted);
         lowest..=first_open.map_or(*self.ends().end(), |one| one.record.offset)
     }

@@ -261,16 +261,12 @@ impl Reading<'_> {
         let stable = response.last_stable_offset.map_or(Ok(()), |stated| {
             let (lowest, highest) = log.stable_ends(topic).into_inner();
             // Only `read_committed` waits for markers.
-            let lowest =
-                if read_committed || !log.has_markers() { lowest } else { log.lowest_start() };
+            let lowest = if read_committed || !log.has_markers() { lowest } else { 0 };
             let (returned, may_move) =
                 (if read_committed { returned } else { 0 }, log.has_markers() || may_catch_up);
             let legal = lowest.max(returned)..=highest.min(end.max(log.end));
             demand_within(("last_stable_offset", Some(stated)), legal, &STABLE_END).map_err(|one| {
-                one.unless(
-                    (if may_catch_up { 0 } else { log.lowest_start() }..=highest).contains(&stated)
-                        && (may_move || (is_short && stated == end)),
-                )
+                one.unless(stated <= highest && (may_move || (is_short && stated == end)))
             })
         });
         let start = response.log_start_offset.map_or(Ok(()), |stated| {
@@ -443,8 +439,8 @@ impl Effect for LongPoll {
         let Some((topic, log)) = model.log(&self.from.place) else { return written };
         let reading =
             Reading { topic, log, from: &self.from, read_committed: false, may_catch_up: true };
-        // A broker may answer before the write, or while it commits it.
-        let read = match reading.check(read, version, false) {
+        // A broker may answer before the write, or while it commits it. Over a quota, it leaves out the partition.
+        let read = match reading.check(read, version, true) {
             Err(_) if crate::errors::is_declined(read) => accepted(read, &[]).map(drop),
             Err(Departure::Violation(mismatch)) if !mismatch.is_proved => Ok(()),
             other => other.map_err(|one| one.in_part(1)),

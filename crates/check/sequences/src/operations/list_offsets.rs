@@ -174,8 +174,7 @@ impl Effect for ListOffsets {
             }
             Target::StableEnd => {
                 let legal = log.stable_ends(topic);
-                let awaits_marker =
-                    log.has_markers() && (log.lowest_start()..*legal.start()).contains(&offset);
+                let awaits_marker = log.has_markers() && (0..*legal.start()).contains(&offset);
                 demand(legal, &STABLE_END)
                     .map_err(|one| one.unless(awaits_marker || (is_short && !log.has_markers())))
             }

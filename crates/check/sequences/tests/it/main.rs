@@ -126,6 +126,23 @@ fn lookups_see_only_the_records_that_are_left() {
 }
 
 #[test]
+fn a_throttled_long_poll_may_have_no_partition() {
+    let [mut plain, written] = write(0, 0, &json!({}));
+    plain.as_object_mut().unwrap().retain(|name, _| name == "batches");
+    let poll = json!({"op": "long_poll", "version": 11, "topic": "a", "partition": 0, "origin": "end", "offset": 0, "write": plain});
+    let after = |read: Value| {
+        problem(&[
+            create(&json!({})),
+            [poll.clone(), json!({"batches": [written["batches"][0], read]})],
+        ])
+    };
+    assert_eq!(
+        [json!({}), json!({"high_watermark": 9})].map(after),
+        [None, Some("high-watermark-is-wrong")]
+    );
+}
+
+#[test]
 fn no_request_may_get_an_internal_error() {
     let [step, _] = create(&json!({"segment.ms": "1"}));
     assert_eq!(problem(&[[step.clone(), json!({"error": "INVALID_CONFIG"})]]), None);
