@@ -13,7 +13,8 @@ function ranges(versions: number[]): string {
   return firsts.map((first, at) => (first === lasts[at] ? `${first}` : `${first}-${lasts[at]}`)).join(", ");
 }
 
-const isTried = ({ right, wrong, refused }: ApiConformance): boolean => right.length + wrong.length + refused.length > 0;
+const isTried = ({ right, wrong, refused }: ApiConformance): boolean =>
+  right.length + wrong.length + refused.length > 0;
 
 export function Conformance({ apis }: { apis: ApiConformance[] }) {
   const others = apis.filter((one) => !isTried(one)).map((one) => one.api);
@@ -37,7 +38,9 @@ export function Conformance({ apis }: { apis: ApiConformance[] }) {
               <tr key={one.api}>
                 <th scope="row">{one.api}</th>
                 {KEYS.map((key) => (
-                  <td key={key}>{key === "wrong" ? <b class="defect-expected">{ranges(one[key])}</b> : ranges(one[key])}</td>
+                  <td key={key}>
+                    {key === "wrong" ? <b class="defect-expected">{ranges(one[key])}</b> : ranges(one[key])}
+                  </td>
                 ))}
               </tr>
             ))}

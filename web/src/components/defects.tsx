@@ -18,7 +18,11 @@ interface Proof {
 }
 
 export function Defect({ report, finding }: { report: Report; finding: Finding }) {
-  const { requests = [], script, seen } = (casesOf(report, finding.signature, finding.anomaly)?.examples[0] ?? {}) as Proof;
+  const {
+    requests = [],
+    script,
+    seen,
+  } = (casesOf(report, finding.signature, finding.anomaly)?.examples[0] ?? {}) as Proof;
   const crash = finding.chain.find((link) => typeof link.node === "number");
   return (
     <article class="defect" data-testid="defect">
