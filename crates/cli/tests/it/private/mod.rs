@@ -45,7 +45,7 @@ const FORMS: [(&str, &str); 22] = [
 ];
 
 /// Options that exclude others, or need another cluster. Each has a case that names it.
-const APART: [&str; 4] = ["--layout", "--topic-set", "--cluster-set", "--feed"];
+const APART: [&str; 5] = ["--layout", "--topic-set", "--cluster-set", "--feed", "--sequences"];
 
 /// A folder whose files and programs have secrets.
 struct Case {
@@ -189,6 +189,14 @@ fn the_options_of_a_run_and_the_errors_of_its_driver_leave_only_on_request() {
     let planted = case.planted(&["replay"], is_usual);
     case.run("replay latest --yes", &planted, "dies");
     case.keeps_its_secrets("");
+}
+
+#[test]
+fn the_name_of_the_folder_of_kept_sequences_is_not_stored() {
+    let (_turn, mut case) = (turn(), Case::new());
+    let planted = case.planted(&["run"], |option| option == "--sequences");
+    case.run("run --workload protocol --nemesis none --time-limit 1s", &planted, "");
+    assert!(!planted.is_empty() && !is_stored(case.home(), TAG));
 }
 
 #[test]
