@@ -30,6 +30,7 @@ FAILURES = (OSError, ValueError, LookupError, struct.error, errors.KafkaError)  
 APIS = {name: getattr(module, name) for module in (admin, consumer, metadata, producer) for name in dir(module)}
 sockets: dict[str, socket.socket] = {}
 state: dict[Any, Any] = {}
+beats: dict[str, Callable[[], Answer]] = {}  # of the members whose session timeout the broker chooses
 
 
 def receive(connection: socket.socket) -> bytes:
@@ -376,7 +377,7 @@ def heartbeat(version: int, group: str, member: str, epoch: int, topic: str = ""
     request += b"\0" * (version + 1) + (b"\1\0" if topic else b"\0\0")
     response = send(coordinator(group), struct.pack(">i", len(request)) + request)
     error = struct.unpack_from(">h", response, 9)[0]
-    if topic and not error:
+    if epoch >= 0 and not error:
         end = 12 + response[12]
         state[group, "member"] = response[13:end].decode() or member, struct.unpack_from(">i", response, max(end, 13))[0]
     return {"error": error}
@@ -384,6 +385,7 @@ def heartbeat(version: int, group: str, member: str, epoch: int, topic: str = ""
 
 def join_group(version: int, group: str, topic: str, consumer_protocol: bool = False) -> Answer:
     if consumer_protocol:
+        beats[group] = lambda: heartbeat(version, group, state[group, "member"][0], state[group, "member"][1])
         return heartbeat(version, group, uuid.uuid4().hex, 0, topic)
     address, name = coordinator(group), (PREFIX + topic).encode()
     listed = struct.pack(">hih", 0, 1, len(name)) + name
@@ -406,6 +408,7 @@ def join_group(version: int, group: str, topic: str, consumer_protocol: bool = F
 
 def leave_group(version: int, group: str, consumer_protocol: bool = False) -> Answer:
     member, _ = state[group, "former-member"] = state[group, "member"]
+    beats.pop(group, None)
     if consumer_protocol:
         return heartbeat(version, group, member, -1)
     fields = {"group_id": PREFIX + group, "member_id": member, "members": [{"member_id": member}]}
@@ -519,6 +522,7 @@ def restart(how: str) -> Answer:
     else:
         input(f"Now {how} all brokers, start them again, and press Enter when they are up. ")
     sockets.clear()
+    beats.clear()
     return {"error": 0}
 
 
@@ -537,6 +541,8 @@ def until_ready(step: Callable[[], Answer]) -> None:
             break
         time.sleep(0.1)
     print(answer)
+    if any(beat()["error"] for beat in beats.values()):
+        raise RuntimeError("a member has lost its place in its group")
     time.sleep(0.2)  # brokers apply changes of topics a moment later
 
 

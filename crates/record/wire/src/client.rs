@@ -91,10 +91,12 @@ impl Client {
         }
         let mut message = BytesMut::zeroed(length);
         self.stream.read_exact(&mut message).await?;
-        let (header, body, rest) = decode_response(message.freeze(), version)?;
-        match (header.correlation_id, self.correlation) {
-            (got, sent) if got == sent => Ok((body, rest.len())),
-            (got, sent) => Err(ClientError::OutOfTurn { got, sent }),
+        // The response to another request would not decode, for no reason that helps.
+        match (message.first_chunk().copied().map(i32::from_be_bytes), self.correlation) {
+            (Some(got), sent) if got != sent => return Err(ClientError::OutOfTurn { got, sent }),
+            _ => {}
         }
+        let (_, body, rest) = decode_response(message.freeze(), version)?;
+        Ok((body, rest.len()))
     }
 }

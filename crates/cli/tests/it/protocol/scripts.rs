@@ -1,16 +1,22 @@
 //! Whatever a finding says, its script exits with 0 on a correct broker.
 
 use super::changes::{changes, is_right, sequences};
-use super::{Broker, PROTOCOL, python};
-use crate::support::{ended, latest, run, stderr, stdout, turn};
+use super::{Broker, python};
+use crate::support::{ended, latest, patiently, run, stderr, stdout};
 use perjury_history::{Event, Header, HistoryBuilder};
 use perjury_report::catalogue::Rules;
 use perjury_report::catalogue::published::System;
-use perjury_sequences::{Answer, Departure, Failure, Model, Note, Purpose, Rule, Space, Step};
+use perjury_sequences::{
+    Answer, Departure, Failure, Feature, Model, Note, Purpose, Rule, Space, Step,
+};
 use rand::SeedableRng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::process::Command;
+
+/// A shrunk sequence is hardly longer.
+const STEPS_MAX: usize = 15;
 
 type Exchanges = Vec<(Step, Answer)>;
 
@@ -18,9 +24,13 @@ type Exchanges = Vec<(Step, Answer)>;
 fn failures(space: &Space, all: impl Iterator<Item = Exchanges>) -> BTreeMap<Rule, Exchanges> {
     let (mut rng, mut found) =
         (rand_chacha::ChaCha8Rng::seed_from_u64(1), BTreeMap::<Rule, Exchanges>::new());
+    // Python takes seconds for the checksum of a large record.
+    let is_quick = |(step, _): &&(Step, Answer)| !step.features().contains(&Feature::LargeRecord);
     for exchanges in all.filter(|one| is_right(space, one)) {
         let mut model = Model::new(space);
-        for (at, (step, answer)) in exchanges.iter().enumerate() {
+        for (at, (step, answer)) in
+            exchanges.iter().take(STEPS_MAX).take_while(is_quick).enumerate()
+        {
             let failed =
                 [Failure::Closed, Failure::Invalid("it is cut short".into()), Failure::Crashed]
                     .map(Answer::failed);
@@ -74,19 +84,29 @@ fn script(space: &Space, rule: &Rule, exchanges: &Exchanges) -> String {
 
 #[test]
 fn every_kind_of_script_exits_with_0_on_a_correct_broker_and_with_2_without_one() {
-    let (_turn, store, python) = (turn(), tempfile::tempdir().unwrap(), python());
-    run(store.path(), &[&PROTOCOL[..], &["--faults", "none", "--time-limit", "10s"]].concat());
-    let history = std::fs::read_to_string(latest(store.path()).join("history.jsonl")).unwrap();
-    let (space, all) = sequences(&Vec::from_iter(
-        history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()),
-    ));
-    let failures = Vec::from_iter(failures(&space, all.into_values().take(120)));
-    assert!(failures.len() > 40, "{}", failures.len());
+    patiently(1, 10, |store, limits| {
+        run(store, &[&["--workload", "protocol", "--faults", "none"], limits].concat());
+        let history = std::fs::read_to_string(latest(store).join("history.jsonl")).unwrap();
+        let rows = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let (space, all) = sequences(&Vec::from_iter(rows));
+        let failures = Vec::from_iter(failures(&space, all.into_values().take(200)));
+        if failures.len() < 40 {
+            return Err(format!("only {} kinds", failures.len()));
+        }
+        try_all(store, &space, &failures);
+        Ok(())
+    });
+}
+
+fn try_all(store: &Path, space: &Space, failures: &[(Rule, Exchanges)]) {
+    let python = python();
     let broker = Broker::start(&[]);
     let try_on = |address: &str, (rule, exchanges): &(Rule, Exchanges)| {
-        let path = store.path().join(format!("{}-{}.py", rule.api, rule.problem));
-        std::fs::write(&path, script(&space, rule, exchanges)).unwrap();
-        let output = ended(Command::new(&python).arg(&path).arg(address));
+        let path = store.join(format!("{}-{}.py", rule.api, rule.problem));
+        std::fs::write(&path, script(space, rule, exchanges)).unwrap();
+        let output = ended(
+            Command::new(&python).env_remove("PYTHONDONTWRITEBYTECODE").arg(&path).arg(address),
+        );
         let steps = Vec::from_iter(exchanges.iter().map(|(step, _)| step.to_string()));
         (
             output.status.code(),
