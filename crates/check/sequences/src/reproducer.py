@@ -79,7 +79,7 @@ def ask(address: str, api: str, version: int = 99, meanwhile: Any = None, /, **f
 
 def only(results: Any, field: str, wanted: Any) -> Any:
     """The result that was asked for."""
-    return [one for one in results if getattr(one, field) == wanted][0]
+    return {getattr(one, field): one for one in results}[wanted]
 
 
 def at(topic: str, partition: int, recorded: int) -> int:
@@ -330,7 +330,7 @@ def fetch(
     leaders = [locate(one["topic"], one["partition"])[0] for one in reads]
     limits = {"max_wait_ms": 1000 if meanwhile else 10, "min_bytes": 1, "max_bytes": max_bytes, "isolation_level": int(read_committed)}
     for address in set(leaders):
-        own = {"id": 0, "epoch": 0 if session else -1, "known": {}}
+        own: Answer = {"id": 0, "epoch": 0 if session else -1, "known": {}}
         own = state.setdefault(("session", address, version > 12, read_committed), own) if session else own
         while left := [one for one, leader in zip(reads, leaders, strict=True) if leader == address and not one["is_done"]]:
             if not fetch_once(address, version, left, own, meanwhile, replica_id=-1, **limits) or meanwhile:
@@ -557,6 +557,8 @@ def holds(is_right: Callable[[Answer], bool], answer: Answer) -> bool:
 
 def expect(step: Callable[[], Answer], is_right: Callable[[Answer], bool], is_read: bool, may_fail: bool, times: int = 1) -> None:
     """Waits for a right answer while the broker may lag. From then on, so many answers have to be right."""
+    if "brokers" not in state:
+        ask(BOOTSTRAP, "ApiVersions")  # a broker that is not there has no bug
     state["strict"], right, deadline = may_fail, 0, time.time() + 5
     while right < times:
         try:
