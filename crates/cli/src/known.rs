@@ -101,7 +101,7 @@ impl Known {
         self.has_defect(subject, signature, &[])
     }
 
-    /// The same for a finding with these features, which the list may have in its shrunk or its unshrunk form.
+    /// Whether the list has a finding with these features, in its shrunk or its unshrunk form.
     fn has_defect(&self, subject: &Subject, signature: &str, features: &[String]) -> bool {
         let names = [&*subject.name, subject.without_client(), &*subject.driver]
             .map(|name| cluster_word(name).to_lowercase());

@@ -46,7 +46,7 @@ impl Mismatch {
 }
 
 impl Departure {
-    /// The same, but no proof if the broker `may_lag`.
+    /// This departure, which is no proof if the broker `may_lag`.
     pub(crate) fn unless(mut self, may_lag: bool) -> Departure {
         if let Departure::Violation(mismatch) = &mut self {
             mismatch.is_proved &= !may_lag;
@@ -54,7 +54,7 @@ impl Departure {
         self
     }
 
-    /// The same for this part of an answer.
+    /// This departure, attributed to one part of an answer.
     pub(crate) fn in_part(mut self, part: usize) -> Departure {
         if let Departure::Violation(mismatch) = &mut self {
             mismatch.part = Some(part);
@@ -89,7 +89,7 @@ pub struct Rule {
 }
 
 impl Rule {
-    /// That which a crash breaks.
+    /// The rule that a crash breaks.
     #[must_use]
     pub fn of_crash() -> Rule {
         Rule { api: String::new(), problem: crate::problem::CRASH.code.to_owned() }

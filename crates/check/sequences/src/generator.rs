@@ -113,7 +113,7 @@ impl Generator {
         }
     }
 
-    /// The same for a cluster whose quota has been met, if it has.
+    /// This generator, without large records if the cluster `is_throttled`.
     #[must_use]
     pub fn throttled(mut self, is_throttled: bool) -> Self {
         self.draw.is_throttled = is_throttled;

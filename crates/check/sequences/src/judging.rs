@@ -41,7 +41,7 @@ pub(crate) struct Shown<'r> {
     pub(crate) wrong: Vec<Wrong<'r>>,
     pub(crate) conformance: Conformance,
     pub(crate) sequences: u64,
-    /// Those that ran to their end, and read back a record that they had written.
+    /// The sequences that ran to their end, and read back a record that they had written.
     pub(crate) complete: u64,
     /// The requests that the broker carried out, and whose answers the model could judge.
     pub(crate) judged: u64,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// No sequence of the generator is longer.
 const STEPS_MAX: usize = 500;
-/// Nor does any write more records in one step.
+/// No step of the generator writes more records.
 const RECORDS_MAX: usize = 20;
 
 /// The only version of the format.

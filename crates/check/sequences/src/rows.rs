@@ -117,7 +117,7 @@ pub(crate) struct Recording {
     pub(crate) space_row: Option<usize>,
     pub(crate) sequences: BTreeMap<u32, Sequence>,
     pub(crate) restarts: u64,
-    /// Those that the recorder has dealt with, each with its row.
+    /// The crashes that the recorder has dealt with, each with its row.
     pub(crate) crashes: Vec<(usize, Crash)>,
     /// The first that the observer of the cluster has seen. A run may end before it has dealt with that.
     pub(crate) first_exit: Option<(usize, Crash)>,

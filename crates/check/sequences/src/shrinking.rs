@@ -67,7 +67,7 @@ pub(crate) fn needs(step: &Step) -> impl Iterator<Item = String> {
     step.features().into_iter().map(|one| one.code()).chain(step.settings()).map(str::to_owned)
 }
 
-/// The same, and the version of its request.
+/// What a step needs, and the version of its request.
 pub(crate) fn marks(step: &Step) -> BTreeSet<String> {
     needs(step).chain(version_mark(step, step.version)).collect()
 }

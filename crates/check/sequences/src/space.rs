@@ -36,7 +36,7 @@ pub struct Versions {
 pub struct Space {
     /// By the name of each request that it serves.
     pub versions: BTreeMap<String, Versions>,
-    /// The same of all that it lists, whether Perjury can send them or not.
+    /// The versions of all APIs that the broker lists, whether Perjury can send them or not.
     pub listed: BTreeMap<String, Versions>,
     /// The settings of a topic that has none of its own, as DescribeConfigs lists them.
     pub defaults: BTreeMap<String, String>,

@@ -19,7 +19,7 @@ const fn fields(
     Uncompared { api, fields, reason }
 }
 
-/// All of them.
+/// All fields that the model does not compare.
 pub const UNCOMPARED: &[Uncompared] = &[
     fields("any", &["throttle_time_ms"], "Any value is legal. Perjury waits for that time."),
     fields(

@@ -76,7 +76,7 @@ impl Crashes {
 
 /// A sequence that has ended a broker by itself.
 struct Fatal {
-    /// Those that were performed, without a wait at their end.
+    /// The steps that were performed, without the short wait at their end.
     steps: Vec<Step>,
     crash: Crash,
 }

@@ -33,9 +33,9 @@ pub enum ClientError {
     /// The response is that to another request.
     #[error("correlation id {got} for request {sent}")]
     OutOfTurn {
-        /// That of the response.
+        /// The correlation id of the response.
         got: i32,
-        /// That of the request.
+        /// The correlation id of the request.
         sent: i32,
     },
 }

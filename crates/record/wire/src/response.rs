@@ -37,9 +37,9 @@ pub struct PartitionResult {
     pub offset: i64,
     /// The append time of a batch, or the timestamp that a lookup has found.
     pub timestamp: i64,
-    /// That of a commit.
+    /// The leader epoch of a commit.
     pub leader_epoch: i32,
-    /// That of a commit.
+    /// The metadata of a commit.
     pub metadata: StrBytes,
     pub high_watermark: i64,
     pub last_stable_offset: i64,

@@ -49,7 +49,7 @@ pub struct CommitOffset {
     pub offset: i64,
     #[serde(default, skip_serializing_if = "is_default")]
     pub metadata: String,
-    /// That of the last record which was read, by which a consumer detects truncation (KIP-320).
+    /// The leader epoch of the last record that was read, by which a consumer detects truncation (KIP-320).
     #[serde(default, skip_serializing_if = "is_default")]
     pub leader_epoch: Option<i32>,
     #[serde(default, skip_serializing_if = "is_default")]

@@ -124,7 +124,7 @@ fn is_legal_error(step: &Value, change: &Change, found: Outcome, earlier: &Earli
         }
 }
 
-/// The same for any other field.
+/// Whether a correct broker may give this value of a field that is no error.
 fn is_legal_value(step: &Value, change: &Change, found: Outcome, earlier: &Earlier) -> bool {
     let Earlier { has_transactions, has_settings, .. } = *earlier;
     let by = change.new.as_i64().zip(change.old.as_i64()).map_or(0, |(new, old)| new - old);

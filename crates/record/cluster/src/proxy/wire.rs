@@ -246,7 +246,7 @@ pub(super) struct Exchange {
     number: u64,
     /// There is none if its API is unknown.
     pub(super) request: Option<Arc<Request>>,
-    /// Those of a fetch, with the partitions that its session remembers.
+    /// The offsets of a fetch, with the partitions that its session remembers.
     offsets: Offsets,
 }
 

@@ -257,7 +257,7 @@ impl<'c> Client<'c> {
         Answer { also_sent, ended_by: ended_by.or(answer.ended_by), ..answer }
     }
 
-    /// The same. With `needs_proof`, the brokers must first show that they keep up with the changes of topics.
+    /// Performs a step. With `needs_proof`, the brokers must first show that they keep up with the changes of topics.
     pub(crate) async fn perform_after(&mut self, step: &Step, needs_proof: bool) -> Answer {
         if needs_proof && let Err(interrupted) = self.await_metadata().await {
             self.disconnect();
@@ -367,7 +367,7 @@ impl<'c> Client<'c> {
         self.receive(address, request, version).await
     }
 
-    /// The same in the newest version that the broker has.
+    /// Sends a request in the newest version that the broker has, and checks its response.
     async fn ask_in_newest<Q: Api>(
         &mut self,
         address: &str,
